@@ -5,9 +5,9 @@
     reason = "a command line tool that answers on its standard output"
 )]
 
-mod dependencies;
-mod models;
-mod operations;
+mod dependency_licenses;
+mod model_codegen;
+mod operations_doc;
 mod serialized_names;
 mod tidy;
 
@@ -30,10 +30,11 @@ fn main() -> Result<ExitCode> {
     match requested[..] {
         ["tidy"] => tidy::run(root),
         ["models", data] | ["models", data, "--check"] => {
-            models::write(root, Path::new(data), requested.len() == 3).map(|()| ExitCode::SUCCESS)
+            model_codegen::write(root, Path::new(data), requested.len() == 3)
+                .map(|()| ExitCode::SUCCESS)
         }
         ["names"] => serialized_names::write(root).map(|()| ExitCode::SUCCESS),
-        ["operations"] => operations::write(root).map(|()| ExitCode::SUCCESS),
+        ["operations"] => operations_doc::write(root).map(|()| ExitCode::SUCCESS),
         _ => {
             println!("{USAGE}");
             Ok(ExitCode::from(2))

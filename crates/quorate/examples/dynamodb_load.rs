@@ -18,7 +18,9 @@ use serde_json::json;
 use tokio::net::TcpStream;
 
 use quorate_base::UnixMillis;
-use quorate_wire::sigv4::{CredentialScope, RequestTime, SecretAccessKey, SignedRequest, sign};
+use quorate_wire::sigv4::{
+    CredentialScope, SecretAccessKey, SignatureTimestamp, SignedRequest, sign,
+};
 
 /// The operation to benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -40,7 +42,7 @@ enum BenchmarkOperation {
 }
 
 #[derive(Debug, Parser)]
-struct LoadArgs {
+struct LoadGeneratorArgs {
     /// The host and port of the DynamoDB endpoint.
     #[arg(long)]
     endpoint: SocketAddr,
@@ -73,14 +75,14 @@ struct LoadArgs {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
-    let arguments = std::sync::Arc::new(LoadArgs::parse());
+    let arguments = std::sync::Arc::new(LoadGeneratorArgs::parse());
     let begin = Instant::now() + Duration::from_secs(u64::from(!arguments.fill));
     let end = begin + Duration::from_secs(arguments.seconds);
     let mut clients = tokio::task::JoinSet::new();
     for at in 0..arguments.connections {
         let arguments = arguments.clone();
         clients.spawn(async move {
-            let mut client = LoadConnection::connect(&arguments).await?;
+            let mut client = LoadGeneratorConnection::connect(&arguments).await?;
             client.run(&arguments, at as u64, begin, end).await
         });
     }
@@ -114,20 +116,20 @@ async fn main() -> anyhow::Result<()> {
 }
 
 /// One connection.
-struct LoadConnection {
+struct LoadGeneratorConnection {
     connection: SendRequest<Full<Bytes>>,
     host: HeaderValue,
     access_key: String,
     secret: SecretAccessKey,
 }
 
-impl LoadConnection {
-    async fn connect(arguments: &LoadArgs) -> anyhow::Result<LoadConnection> {
+impl LoadGeneratorConnection {
+    async fn connect(arguments: &LoadGeneratorArgs) -> anyhow::Result<LoadGeneratorConnection> {
         let stream = TcpStream::connect(arguments.endpoint).await?;
         stream.set_nodelay(true)?;
         let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(driver);
-        Ok(LoadConnection {
+        Ok(LoadGeneratorConnection {
             connection,
             host: HeaderValue::from_str(&arguments.endpoint.to_string())?,
             access_key: std::env::var("AWS_ACCESS_KEY_ID").context("AWS_ACCESS_KEY_ID")?,
@@ -138,7 +140,7 @@ impl LoadConnection {
     /// Sends requests until the deadline. Returns the measured latencies in microseconds, and the number of failures.
     async fn run(
         &mut self,
-        arguments: &LoadArgs,
+        arguments: &LoadGeneratorArgs,
         client: u64,
         begin: Instant,
         end: Instant,
@@ -185,11 +187,11 @@ impl LoadConnection {
     async fn ask(
         &mut self,
         op: BenchmarkOperation,
-        arguments: &LoadArgs,
+        arguments: &LoadGeneratorArgs,
         item: u64,
     ) -> anyhow::Result<bool> {
         let (service, target, body) = question(op, arguments, item);
-        let at = RequestTime::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1_000)?);
+        let at = SignatureTimestamp::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1_000)?);
         let date = at.to_basic();
         let mut headers = HeaderMap::new();
         headers.insert("host", self.host.clone());
@@ -234,7 +236,7 @@ impl LoadConnection {
 /// The service, the target header and the body of a request.
 fn question(
     op: BenchmarkOperation,
-    arguments: &LoadArgs,
+    arguments: &LoadGeneratorArgs,
     item: u64,
 ) -> (&'static str, Option<String>, String) {
     let table = &arguments.table;

@@ -11,66 +11,66 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use quorate_archive::Archive;
-use quorate_control::{Catalog, DiskRollbackDetector, Lease, NodeExitCallback};
-use quorate_installation::config::Config;
+use quorate_control::{Catalog, DiskRollbackDetector, NodeExitCallback, NodeLeaseHandle};
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_metrics::MetricRecorder;
 use quorate_region::EngineCertificateIssuer;
 use quorate_volume::SegmentHost;
 
 use crate::disk_rollback::needs_stamps;
-use crate::engines::{HostEngines, follow_engines};
+use crate::engines::{HostEngineFinder, follow_engines};
 use crate::node_context::NodeContext;
-use crate::threads::ThreadPool;
+use crate::thread_pools::OwnedTokioRuntime;
 
 /// Instances and caches are large, so they are scrubbed less often than a node's own stores: by default every sixth day.
 const SCRUB_PERIODS_OF_ENGINES: u32 = 6;
 
 /// The parts from which the agents of one node are built.
-pub(crate) struct AgentParts<'a> {
+pub(crate) struct AgentDependencies<'a> {
     pub(crate) folder: &'a Path,
-    pub(crate) config: &'a Config,
+    pub(crate) config: &'a InstallationConfig,
     pub(crate) own: &'a NodeContext,
     pub(crate) catalog: &'a Catalog,
-    pub(crate) lease: &'a Lease,
+    pub(crate) lease: &'a NodeLeaseHandle,
     pub(crate) archive: Option<&'a Archive>,
-    pub(crate) engines: &'a HostEngines,
+    pub(crate) engines: &'a HostEngineFinder,
     pub(crate) recorder: &'a MetricRecorder,
 }
 
 /// A node's RDS, Aurora and cache agents, with the thread pools that they run on.
 pub(crate) struct NodeAgents {
-    rds: Arc<quorate_rds_agent::AgentHost>,
-    aurora: Arc<quorate_aurora::agent::AuroraAgentHost>,
-    caches: Arc<quorate_elasticache::agent::AgentHost>,
+    rds: Arc<quorate_rds_agent::NodeAgentContext>,
+    aurora: Arc<quorate_aurora::agent::AuroraAgentContext>,
+    caches: Arc<quorate_elasticache::agent::SharedAgentContext>,
     insights: quorate_insights::InsightsRegion,
-    threads: ThreadPool,
+    threads: OwnedTokioRuntime,
     /// A separate thread pool for cluster members, whose file I/O on volumes may block indefinitely.
-    member_threads: ThreadPool,
+    member_threads: OwnedTokioRuntime,
 }
 
 impl NodeAgents {
     pub(crate) fn new(
-        rds: Arc<quorate_rds_agent::AgentHost>,
-        aurora: Arc<quorate_aurora::agent::AuroraAgentHost>,
-        caches: Arc<quorate_elasticache::agent::AgentHost>,
-        parts: &AgentParts<'_>,
+        rds: Arc<quorate_rds_agent::NodeAgentContext>,
+        aurora: Arc<quorate_aurora::agent::AuroraAgentContext>,
+        caches: Arc<quorate_elasticache::agent::SharedAgentContext>,
+        parts: &AgentDependencies<'_>,
         router: &mut RpcRouter,
     ) -> std::io::Result<NodeAgents> {
         quorate_insights::route_sessions(&rds, router);
-        crate::log_exports::route(rds.clone(), CacheLogReader::new(caches.clone()), router);
+        crate::log_export_wiring::route(rds.clone(), CacheLogReader::new(caches.clone()), router);
         Ok(NodeAgents {
-            insights: crate::monitoring::insights_on_node(parts),
+            insights: crate::monitoring_wiring::insights_on_node(parts),
             rds,
             aurora,
             caches,
-            threads: ThreadPool::start("agents")?,
-            member_threads: ThreadPool::start("members")?,
+            threads: OwnedTokioRuntime::start("agents")?,
+            member_threads: OwnedTokioRuntime::start("members")?,
         })
     }
 
     /// Spawns the agents' maintenance tasks, which also run before the engines start and after they stop.
-    pub(crate) fn spawn_upkeep(&self, tasks: &mut JoinSet<()>, engines: HostEngines) {
+    pub(crate) fn spawn_upkeep(&self, tasks: &mut JoinSet<()>, engines: HostEngineFinder) {
         tasks.spawn(quorate_aurora::agent::run_segments(self.aurora.clone()));
         tasks.spawn(self.rds.clone().answer_logins());
         tasks.spawn(self.threads.run(quorate_insights::sample_sessions(
@@ -141,8 +141,8 @@ fn enable_limits(folder: &Path) {
 
 /// Builds the RDS agent. The engines that it discovers also serve clusters.
 pub(crate) fn rds_agent(
-    parts: &AgentParts<'_>,
-) -> anyhow::Result<Arc<quorate_rds_agent::AgentHost>> {
+    parts: &AgentDependencies<'_>,
+) -> anyhow::Result<Arc<quorate_rds_agent::NodeAgentContext>> {
     let config = parts.config;
     let own = parts.own;
     let engines = parts.engines;
@@ -164,7 +164,7 @@ pub(crate) fn rds_agent(
         config.further_names(),
         login_check(parts),
     )?;
-    let host = quorate_rds_agent::AgentHost::new(
+    let host = quorate_rds_agent::NodeAgentContext::new(
         agent,
         parts.catalog.clone(),
         parts.lease.clone(),
@@ -183,12 +183,12 @@ pub(crate) fn rds_agent(
 /// Builds the Aurora agent, which stores volume segments, mounts volumes and runs engines on them.
 pub(crate) fn aurora_agent(
     folder: &Path,
-    config: &Config,
-    rds: &Arc<quorate_rds_agent::AgentHost>,
+    config: &InstallationConfig,
+    rds: &Arc<quorate_rds_agent::NodeAgentContext>,
     segments: &Arc<SegmentHost>,
     own: &NodeContext,
     archive: Option<Archive>,
-) -> Arc<quorate_aurora::agent::AuroraAgentHost> {
+) -> Arc<quorate_aurora::agent::AuroraAgentContext> {
     let agent = quorate_aurora::agent::AuroraAgentConfig {
         folder: folder.join("clusters"),
         transfers: folder.join("cluster-transfers"),
@@ -202,14 +202,15 @@ pub(crate) fn aurora_agent(
     let rds = rds.clone();
     let segments = segments.clone();
     let caller = own.caller.clone();
-    let host = quorate_aurora::agent::AuroraAgentHost::new(agent, rds, segments, caller, archive);
+    let host =
+        quorate_aurora::agent::AuroraAgentContext::new(agent, rds, segments, caller, archive);
     Arc::new(host)
 }
 
 /// Builds the ElastiCache agent. It runs Redis, Valkey and Memcached, and on the first node of a zone also Redis Sentinel.
 pub(crate) fn cache_agent(
-    parts: &AgentParts<'_>,
-) -> anyhow::Result<Arc<quorate_elasticache::agent::AgentHost>> {
+    parts: &AgentDependencies<'_>,
+) -> anyhow::Result<Arc<quorate_elasticache::agent::SharedAgentContext>> {
     let config = parts.config;
     let own = parts.own;
     let engines = parts.engines;
@@ -222,7 +223,7 @@ pub(crate) fn cache_agent(
         sentinels: own.info.voter,
         scrub_every: Duration::from_millis(config.scrub_every_ms) * SCRUB_PERIODS_OF_ENGINES,
     };
-    let host = quorate_elasticache::agent::AgentHost::new(
+    let host = quorate_elasticache::agent::SharedAgentContext::new(
         agent,
         parts.catalog.clone(),
         parts.lease.clone(),
@@ -238,9 +239,12 @@ pub(crate) fn cache_agent(
 }
 
 /// Verifies IAM login tokens and their keys' permissions, against the node's local catalog view.
-fn login_check(parts: &AgentParts<'_>) -> quorate_wire::sigv4::token::LoginCheck {
+fn login_check(
+    parts: &AgentDependencies<'_>,
+) -> quorate_wire::sigv4::login_token::LoginTokenChecker {
     let region = parts.own.info.id.zone().region();
-    crate::access::gate(vec![(region, parts.catalog.clone())], parts.config).login_check()
+    crate::authorization_wiring::gate(vec![(region, parts.catalog.clone())], parts.config)
+        .login_check()
 }
 
 fn issuer(own: &NodeContext) -> anyhow::Result<EngineCertificateIssuer> {

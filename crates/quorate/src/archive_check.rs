@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use quorate_archive::{Archive, ArchiveConfig, ArchiveError};
-use quorate_control::Lease;
-use quorate_installation::config::Config;
+use quorate_control::NodeLeaseHandle;
+use quorate_installation::config::InstallationConfig;
 use quorate_rds::model::ArchiveHealthReport;
 
 /// The intervals between checks of the backup archive: while it works, and while it fails.
@@ -15,7 +15,7 @@ const FIRST_CHECK_WAIT: Duration = Duration::from_secs(10);
 
 /// Opens the backup archive, or says why it cannot be used. The node runs either way, since databases need no archive. Snapshots
 /// then fail with this reason.
-pub(crate) fn open_archive(config: &Config) -> Result<Archive, String> {
+pub(crate) fn open_archive(config: &InstallationConfig) -> Result<Archive, String> {
     let archive = config
         .archive
         .as_ref()
@@ -24,7 +24,7 @@ pub(crate) fn open_archive(config: &Config) -> Result<Archive, String> {
 }
 
 /// Checks the archive periodically, and reports the result through the node's session. Runs until dropped.
-pub(crate) async fn report_archive(archive: Result<Archive, String>, lease: Lease) {
+pub(crate) async fn report_archive(archive: Result<Archive, String>, lease: NodeLeaseHandle) {
     let mut last = None;
     loop {
         let trouble = match &archive {
@@ -51,7 +51,7 @@ pub(crate) async fn report_archive(archive: Result<Archive, String>, lease: Leas
 
 /// Refuses to begin a new installation with a bucket that could never restore a backup. Other failures may be transient, and are
 /// left to the nodes to report.
-pub(crate) async fn refuse_unfit_bucket(config: &Config) -> anyhow::Result<()> {
+pub(crate) async fn refuse_unfit_bucket(config: &InstallationConfig) -> anyhow::Result<()> {
     let Some(bucket @ ArchiveConfig::S3(_)) = &config.archive else {
         return Ok(());
     };

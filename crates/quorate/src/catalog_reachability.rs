@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use quorate_gateway::front_door::BackendSwitch;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_gateway::front_door::ApiBackendSwitch;
+use quorate_installation::region_clients::GatewayRegionClients;
 
 /// The intervals of the check.
 pub(crate) struct ReachabilityTiming {
@@ -32,8 +32,8 @@ impl ReachabilityTiming {
 
 /// Runs until the future is dropped.
 pub(crate) async fn watch_reach(
-    regions: Vec<GatewayRegion>,
-    switch: Arc<BackendSwitch>,
+    regions: Vec<GatewayRegionClients>,
+    switch: Arc<ApiBackendSwitch>,
     timing: ReachabilityTiming,
 ) {
     let mut failing_since = None;
@@ -51,7 +51,7 @@ pub(crate) async fn watch_reach(
     }
 }
 
-async fn reaches_any(regions: &[GatewayRegion], wait: Duration) -> bool {
+async fn reaches_any(regions: &[GatewayRegionClients], wait: Duration) -> bool {
     for region in regions {
         let catalog = region.remote.catalog();
         if let Ok(Ok(_)) = timeout(wait, catalog.current_view()).await {

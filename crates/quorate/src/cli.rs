@@ -1,11 +1,11 @@
 //! The command line.
 
-mod access;
 mod connect;
 mod copies;
 mod drill;
 mod engine;
-mod host;
+mod helper_commands;
+mod keys_and_audit;
 mod link;
 mod network;
 mod prove;
@@ -22,29 +22,29 @@ use tracing_subscriber::EnvFilter;
 
 use quorate_base::{RegionName, ZoneName};
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 
 use crate::commands;
 
-pub(crate) use access::{AuditArgs, CreateKeyArgs};
 pub(crate) use connect::ConnectArgs;
 pub(crate) use copies::{CopiesArgs, ScrubArgs};
 pub(crate) use drill::{
-    CalmDrillArgs, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
-    RegionDrillArgs,
+    DrillArgs, DrillCommand, DynamoDbDrillArgs, FalseFailoverDrillArgs, GlobalTableDrillArgs,
+    MultiAzDrillArgs, RegionLossDrillArgs,
 };
 pub(crate) use engine::{
-    EngineAddArgs, EngineArgs, EngineCommand, EngineNameAndVersion, EngineOptions,
+    EngineAddArgs, EngineArgs, EngineCommand, EngineFolderOptions, EngineNameAndVersion,
 };
-pub(crate) use host::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
+pub(crate) use helper_commands::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
+pub(crate) use keys_and_audit::{AuditArgs, CreateKeyArgs};
 pub(crate) use link::{LinkCommand, RegionPairArgs};
 pub(crate) use network::{
-    EndpointsCommand, EndpointsMoveArgs, SecurityGroupCommand, SecurityGroupOption,
+    EndpointsCommand, EndpointsMoveArgs, SecurityGroupCommand, SecurityGroupSelector,
 };
 pub(crate) use prove::ProveArgs;
 pub(crate) use recovery::{BackupsArgs, RestoreArgs};
-pub(crate) use region::{RegionAdminOptions, RegionArgs, RegionCommand, TokenHolderOption};
-pub(crate) use serve::{GatewayArgs, HostArgs, NodeArgs, PublishPorts, UpArgs};
+pub(crate) use region::{RegionAdminOptions, RegionArgs, RegionCommand, TokenRecipientOption};
+pub(crate) use serve::{GatewayArgs, HostArgs, NodeArgs, PublishedPortsMode, UpArgs};
 pub(crate) use top::TopArgs;
 
 /// AWS's database services on your own machines, with the replication done for real.
@@ -69,7 +69,7 @@ pub(crate) struct DataFolderOption {
 impl DataFolderOption {
     pub(crate) fn layout(&self) -> anyhow::Result<DataFolder> {
         if self.test && self.data.is_none() {
-            return quorate_installation::test_folder::find_temporary();
+            return quorate_installation::test_mode_folder::find_temporary();
         }
         DataFolder::new(self.data.clone())
     }
@@ -90,11 +90,11 @@ enum CliCommand {
     /// Open psql, mysql or redis-cli on a database or a cache, with its certificate and managed password
     Connect(ConnectArgs),
     /// Show zones, nodes and resources: role, zone, lag, epoch
-    Status(ShowArgs),
+    Status(RegionOutputArgs),
     /// Wait until all nodes are up and all copies are in sync, as between the hosts of an upgrade
     Wait(WaitArgs),
     /// Show where Sentinels listen, and the login of clients that ask them for primaries
-    Sentinels(ShowArgs),
+    Sentinels(RegionOutputArgs),
     /// Show the volumes of Aurora clusters: log, protection groups, segments
     Volume(VolumeArgs),
     /// Print shell exports for the aws command line and SDKs: eval "$(quorate env)"
@@ -122,7 +122,7 @@ enum CliCommand {
     Engine(EngineArgs),
     /// Show which parameters of RDS's and ElastiCache's calls take effect, are only stored, or are refused
     #[command(visible_alias = "parameters")]
-    Members(MembersArgs),
+    Members(ParameterSupportArgs),
     /// Show a DB instance's load by wait and statement, and who blocks whom
     Top(TopArgs),
     /// Manage access keys of the API
@@ -166,7 +166,7 @@ enum CliCommand {
 
 /// Options of commands that show a region.
 #[derive(Debug, Args)]
-pub(crate) struct ShowArgs {
+pub(crate) struct RegionOutputArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Only this region
@@ -177,16 +177,18 @@ pub(crate) struct ShowArgs {
     pub(crate) json: bool,
 }
 
-impl ShowArgs {
+impl RegionOutputArgs {
     /// Connects to the region that `--region` names, or else to all regions of the data folder.
-    pub(crate) fn follow_regions(&self) -> anyhow::Result<Vec<GatewayRegion>> {
+    pub(crate) fn follow_regions(&self) -> anyhow::Result<Vec<GatewayRegionClients>> {
         let layout = self.data.layout()?;
         layout.pick_region(self.region.clone())?;
         let wanted = layout
             .regions()
             .into_iter()
             .filter(|r| self.region.as_ref().is_none_or(|w| w == r));
-        wanted.map(|r| GatewayRegion::follow(&layout, &r)).collect()
+        wanted
+            .map(|r| GatewayRegionClients::follow(&layout, &r))
+            .collect()
     }
 }
 
@@ -201,13 +203,13 @@ pub(crate) struct VolumeArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum VolumeCommand {
     /// List the volumes of all clusters: how far each log is durable, and the health of its copies
-    List(ShowArgs),
+    List(RegionOutputArgs),
     /// Show a cluster's volume: its log and how fast it grows, and every segment
     Show {
         /// The DB cluster identifier
         cluster: String,
         #[command(flatten)]
-        show: ShowArgs,
+        show: RegionOutputArgs,
     },
 }
 
@@ -288,7 +290,7 @@ pub(crate) struct LogsArgs {
 
 /// Options of `members`.
 #[derive(Debug, Args)]
-pub(crate) struct MembersArgs {
+pub(crate) struct ParameterSupportArgs {
     /// An action, such as CreateDBInstance [default: all]
     pub(crate) action: Option<String>,
     /// Print JSON
@@ -312,13 +314,13 @@ pub(crate) enum KeysCommand {
     /// Create an access key and print it; its secret is shown only once
     Create(CreateKeyArgs),
     /// List the access keys, without their secrets
-    List(ShowArgs),
+    List(RegionOutputArgs),
     /// Delete an access key
     Delete {
         /// The access key id
         id: String,
         #[command(flatten)]
-        show: ShowArgs,
+        show: RegionOutputArgs,
     },
 }
 

@@ -5,17 +5,20 @@ use std::path::Path;
 use anyhow::Context;
 
 use quorate_archive::ArchiveConfig;
-use quorate_engines::fscrypt::{FolderEncryption, encryption_of};
-use quorate_engines::supervisor::SupervisorProgram;
-use quorate_engines::{EngineAccount, SandboxMechanisms, SandboxSettings};
-use quorate_installation::config::Config;
-use quorate_installation::data_key::KeySource;
+use quorate_engines::fscrypt::{FolderEncryptionState, encryption_of};
+use quorate_engines::guard::EngineGuardProgram;
+use quorate_engines::{EngineOsAccount, SandboxMechanisms, SandboxSettings};
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::data_key::RootKeySource;
 use quorate_installation::layout::DataFolder;
 
 /// The OS account that runs the engines of the node in `folder`. The confinement mechanisms in use are recorded for `quorate
 /// doctor`, which may have other privileges.
-pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<EngineAccount> {
-    let mut account = EngineAccount::resolve(Some(&config.engine_account))?;
+pub(crate) fn engine_account(
+    folder: &Path,
+    config: &InstallationConfig,
+) -> anyhow::Result<EngineOsAccount> {
+    let mut account = EngineOsAccount::resolve(Some(&config.engine_account))?;
     account.shut_out_others(folder)?;
     account.can_reach(folder)?;
     let node = std::path::absolute(folder)?;
@@ -32,12 +35,12 @@ pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<E
         hidden.push(archive.clone());
     }
     for source in [&config.root_key, &config.former_root_key] {
-        if let Some(KeySource::File(key)) = source {
+        if let Some(RootKeySource::File(key)) = source {
             hidden.push(key.clone());
         }
     }
     let mechanisms = account.confine(SandboxSettings {
-        mechanisms: SandboxMechanisms::probe(&SupervisorProgram::own())
+        mechanisms: SandboxMechanisms::probe(&EngineGuardProgram::own())
             .context("cannot find out how to confine engines")?,
         node,
         readable: config.engine_read_paths.clone(),
@@ -55,10 +58,10 @@ pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<E
 
 /// Whether the node in `folder` must refuse encrypted resources: the configuration requires encrypted storage, and its file system
 /// is not known to support that.
-pub(crate) fn refuses_encrypted(folder: &Path, config: &Config) -> bool {
+pub(crate) fn refuses_encrypted(folder: &Path, config: &InstallationConfig) -> bool {
     config.require_sealed_storage
         && !matches!(
             encryption_of(folder),
-            Ok(FolderEncryption::Plain | FolderEncryption::Encrypted)
+            Ok(FolderEncryptionState::Plain | FolderEncryptionState::Encrypted)
         )
 }

@@ -9,24 +9,24 @@ use quorate_archive::Archive;
 use quorate_aurora::{AuroraController, AuroraControllerConfig};
 use quorate_control::{CatalogReplica, forget_old_events, run_controller};
 use quorate_dynamodb::controller::TableController;
-use quorate_dynamodb::global::run_gossip;
+use quorate_dynamodb::global_tables::run_gossip;
 use quorate_dynamodb::host::PartitionHost;
 use quorate_elasticache::controller::CacheController;
-use quorate_installation::config::Config;
-use quorate_installation::network::EXPOSING_SERVICES;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::network_settings::EXPOSING_SERVICES;
 use quorate_network::NetworkController;
-use quorate_rds::controller::RdsController;
-use quorate_rds::decide::storage::StorageAutoscalingRules;
-use quorate_rds::events::ResourceOwner;
-use quorate_rds::secrets::MasterSecretOwners;
+use quorate_rds::controller::DbInstanceController;
+use quorate_rds::decide::storage::StorageAutoscalingTiming;
+use quorate_rds::events::RegionAccount;
+use quorate_rds::master_secrets::MasterSecretOwners;
 use quorate_secrets::SecretsController;
 
 /// The controllers of all services: each decides while this node's voter leads the catalog.
 pub(crate) fn spawn_controllers(
     replica: &Arc<CatalogReplica>,
     dynamodb: &PartitionHost,
-    config: &Config,
-    owner: ResourceOwner,
+    config: &InstallationConfig,
+    owner: RegionAccount,
     archive: Option<Archive>,
 ) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
@@ -54,7 +54,7 @@ pub(crate) fn spawn_controllers(
         standby_replace_after_ms: config.standby_replace_after_ms,
         backup_trial_every_ms: config.backup_trial_every_ms,
         storage_gib_bytes: config.storage_gib_bytes,
-        storage_growth: StorageAutoscalingRules {
+        storage_growth: StorageAutoscalingTiming {
             after_ms: config.storage_growth_after_ms,
             apart_ms: config.storage_growth_apart_ms,
         },
@@ -67,7 +67,7 @@ pub(crate) fn spawn_controllers(
     tasks.spawn(run_controller(replica.clone(), clusters));
     tasks.spawn(run_controller(
         replica.clone(),
-        RdsController::new(databases),
+        DbInstanceController::new(databases),
     ));
     tasks.spawn(run_controller(
         replica.clone(),
@@ -76,7 +76,7 @@ pub(crate) fn spawn_controllers(
     tasks.spawn(run_controller(replica.clone(), quorate_kms::KeyController));
     let deployments = quorate_rds::blue_green::BlueGreenController::new(owner.clone());
     tasks.spawn(run_controller(replica.clone(), deployments));
-    let globals = quorate_rds::global::GlobalController::new(owner.clone());
+    let globals = quorate_rds::global::GlobalClusterController::new(owner.clone());
     tasks.spawn(run_controller(replica.clone(), globals));
     let locks = quorate_rds::controller::KmsKeyLockController(owner.clone());
     tasks.spawn(run_controller(replica.clone(), locks));

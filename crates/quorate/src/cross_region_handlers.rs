@@ -1,19 +1,19 @@
 //! A node's RPC handlers for linked regions: databases, backups and permissions.
 
-use quorate_control::RegionLinks;
-use quorate_rds::cross_region::CrossRegionHandlers;
+use quorate_control::CrossRegionCaller;
+use quorate_rds::cross_region::CrossRegionHandlerContext;
 use quorate_region::EngineCertificateIssuer;
 use quorate_region::transport::RpcRouter;
 
-use crate::agents::AgentParts;
+use crate::agents::AgentDependencies;
 
 pub(crate) fn route(
-    parts: &AgentParts<'_>,
+    parts: &AgentDependencies<'_>,
     issuer: EngineCertificateIssuer,
     router: &mut RpcRouter,
 ) {
-    let links = RegionLinks::new(parts.catalog.view().clone());
-    let reception = CrossRegionHandlers {
+    let links = CrossRegionCaller::new(parts.catalog.view().clone());
+    let reception = CrossRegionHandlerContext {
         catalog: parts.catalog.clone(),
         archive: parts.archive.cloned(),
         move_cluster_manifest: quorate_aurora::agent::move_manifest,

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_base::NodeId;
-use quorate_control::{Catalog, CatalogDraft, DiskRollbackDetector, Lease, View};
+use quorate_control::{Catalog, CatalogWorkingCopy, DiskRollbackDetector, NodeLeaseHandle, View};
 use quorate_elasticache::model::Cache;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_rds::disk_rollback::note_rollback;
 use quorate_rds::model::Instance;
 
@@ -19,14 +19,14 @@ const RETRY: Duration = Duration::from_millis(200);
 pub(crate) async fn check_disk(
     folder: &Path,
     own: &NodeContext,
-    config: &Config,
+    config: &InstallationConfig,
     catalog: &Catalog,
-    lease: &Lease,
+    lease: &NodeLeaseHandle,
 ) -> DiskRollbackDetector {
     let node = &own.info.id;
     let owner = own.owner(config);
     let mark =
-        |catalog: &mut CatalogDraft, rollback| note_rollback(catalog, &owner, node, rollback);
+        |catalog: &mut CatalogWorkingCopy, rollback| note_rollback(catalog, &owner, node, rollback);
     loop {
         let checked = DiskRollbackDetector::check(folder, node, catalog, mark).await;
         let warning = checked

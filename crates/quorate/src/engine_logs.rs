@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_base::NodeId;
 use quorate_control::{BoxedFuture, Catalog, NodeRecord};
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_rds::log_file_rpc::{LOGS_METHOD, LogFileClient, LogFileRequest, LogFileResponse};
 use quorate_region::transport::RpcClient;
 
@@ -13,21 +13,21 @@ use quorate_region::transport::RpcClient;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Fetches engine logs from a region's nodes.
-pub(crate) struct EngineLogs {
+pub(crate) struct EngineLogFetcher {
     catalog: Catalog,
     caller: Arc<RpcClient>,
 }
 
-impl EngineLogs {
-    pub(crate) fn new(region: &GatewayRegion) -> EngineLogs {
-        EngineLogs {
+impl EngineLogFetcher {
+    pub(crate) fn new(region: &GatewayRegionClients) -> EngineLogFetcher {
+        EngineLogFetcher {
             catalog: region.remote.catalog(),
             caller: region.caller.clone(),
         }
     }
 }
 
-impl LogFileClient for EngineLogs {
+impl LogFileClient for EngineLogFetcher {
     fn ask<'a>(
         &'a self,
         node: &'a NodeId,

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use quorate_control::next_tick;
 use quorate_elasticache::agent as elasticache;
-use quorate_engines::supervisor::SupervisorProgram;
+use quorate_engines::guard::EngineGuardProgram;
 use quorate_engines::{
-    AddedEngineVersion, EngineAccount, EngineError, EngineRootfs, EngineVersionStore,
+    AddedEngineVersion, EngineError, EngineOsAccount, EngineRootfs, EngineVersionStore,
     MemcachedInstall, RedisFlavour, RedisInstall, find_memcached, find_redis,
 };
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_mysql::{Flavour, MysqlInstall, find_mysql};
 use quorate_postgres::{PostgresInstall, find_postgres};
 use quorate_rds::offerings::{EngineProgram, version_key};
@@ -71,26 +71,26 @@ impl DiscoveredEngine {
 
 /// Finds the database and cache engines of this host: in the configured folders, and in images that `quorate engine add` unpacked.
 #[derive(Debug, Clone)]
-pub(crate) struct HostEngines {
+pub(crate) struct HostEngineFinder {
     pub(crate) store: EngineVersionStore,
     /// The engines that `quorate engine add` had added at the last poll.
     pub(crate) known: Vec<AddedEngineVersion>,
-    pub(crate) account: EngineAccount,
+    pub(crate) account: EngineOsAccount,
     postgres_bin_dirs: Vec<PathBuf>,
     mariadb_bin_dirs: Vec<PathBuf>,
     mysql_bin_dirs: Vec<PathBuf>,
     cache_bin_dirs: Vec<PathBuf>,
 }
 
-impl HostEngines {
+impl HostEngineFinder {
     /// The engines in the configured folders, and the added ones in `known`. Does not scan for them yet.
     pub(crate) fn new(
-        config: &Config,
-        account: EngineAccount,
+        config: &InstallationConfig,
+        account: EngineOsAccount,
         store: EngineVersionStore,
         known: Vec<AddedEngineVersion>,
-    ) -> HostEngines {
-        HostEngines {
+    ) -> HostEngineFinder {
+        HostEngineFinder {
             store,
             known,
             account,
@@ -105,21 +105,21 @@ impl HostEngines {
     /// databases that use the host's own engines.
     pub(crate) fn of_node(
         folder: &Path,
-        config: &Config,
+        config: &InstallationConfig,
         added: PathBuf,
-    ) -> anyhow::Result<HostEngines> {
+    ) -> anyhow::Result<HostEngineFinder> {
         let store = EngineVersionStore::new(added);
         let known = store.list().unwrap_or_else(|e| {
             tracing::error!(error = %e, "this node runs without the engines that were added");
             Vec::new()
         });
         let account = engine_account(folder, config)?;
-        Ok(HostEngines::new(config, account, store, known))
+        Ok(HostEngineFinder::new(config, account, store, known))
     }
 
     /// Describes the unpacked engine image in `folder`, with this host's OS account and supervisor program for running it.
     pub(crate) fn root(&self, folder: PathBuf) -> EngineRootfs {
-        EngineRootfs::new(folder, self.account.clone(), SupervisorProgram::own())
+        EngineRootfs::new(folder, self.account.clone(), EngineGuardProgram::own())
     }
 
     /// Finds the installations of database engines. Those of the host take precedence over added ones of the same version.
@@ -307,9 +307,9 @@ fn of_memcached(install: &MemcachedInstall) -> DiscoveredEngine {
 
 /// Updates a running node when engines are added or removed. Runs until dropped.
 pub(crate) async fn follow_engines(
-    mut engines: HostEngines,
-    databases: Arc<rds::AgentHost>,
-    caches: Arc<elasticache::AgentHost>,
+    mut engines: HostEngineFinder,
+    databases: Arc<rds::NodeAgentContext>,
+    caches: Arc<elasticache::SharedAgentContext>,
 ) {
     loop {
         next_tick(POLL_EVERY).await;

@@ -6,13 +6,13 @@ use std::time::Duration;
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{CatalogError, View};
 use quorate_elasticache::model::Event as CacheEvent;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_rds::model::{Event, EventCategory};
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
 
 /// Logs a region's events, and its nodes going down or coming back, from this call on.
-pub(crate) async fn follow(region: GatewayRegion) {
+pub(crate) async fn follow(region: GatewayRegionClients) {
     let name = region.name();
     let view = region.remote.catalog().view().clone();
     let since = UnixMillis::now();

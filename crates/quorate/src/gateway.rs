@@ -9,62 +9,65 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use quorate_cloudwatch::MetricHistory;
+use quorate_cloudwatch::MetricHistoryClient;
 use quorate_console::{Console, ConsoleConfig};
-use quorate_control::{EndpointAllocator, RegionLinks, follow_directory};
-use quorate_data_api::DataService;
+use quorate_control::{CrossRegionCaller, EndpointAllocator, follow_directory};
+use quorate_data_api::DataApiService;
 use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionStatsCache};
 use quorate_dynamodb::routing::{PartitionClient, RoutingTable};
 use quorate_dynamodb::throttle::ThroughputLimiter;
 use quorate_elasticache::api::{ElastiCacheRegion, elasticache_service};
 use quorate_gateway::dns::{self, DnsConfig};
-use quorate_gateway::forward::Forwarder;
+use quorate_gateway::forward::AwsCallForwarder;
 use quorate_gateway::front_door::{
-    ApiBackends, BackendSwitch, FrontDoor, FrontDoorConfig, ListenerTls,
+    ApiBackendSwitch, ApiBackends, FrontDoor, FrontDoorConfig, ListenerTls,
 };
-use quorate_gateway::relay::{CancelHandler, Relay, RelayConfig};
-use quorate_installation::config::Config;
-use quorate_installation::delivery_targets::DeliveryTargets;
-use quorate_installation::layout::{DataFolder, RunningProcess};
-use quorate_installation::network::EXPOSING_SERVICES;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_gateway::relay::{PostgresCancelHandler, Relay, RelayConfig};
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::delivery_targets::ConfiguredReceivers;
+use quorate_installation::layout::{DataFolder, RunningProcessRecord};
+use quorate_installation::network_settings::EXPOSING_SERVICES;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_kms::KmsService;
-use quorate_rds::secrets::MasterSecretOwners;
+use quorate_rds::master_secrets::MasterSecretOwners;
 use quorate_rds_api::{RdsRegion, rds_service};
 use quorate_secrets::SecretsService;
-use quorate_views::metrics::PrometheusPage;
+use quorate_views::metrics::PrometheusExporter;
 use quorate_wire::service::AwsService;
 use quorate_wire::subnets::SubnetSource;
 
 use crate::console::GatewayConsoleBackend;
-use crate::data_api::GatewayDataApiLookup;
-use crate::engine_logs::EngineLogs;
-use crate::network::{RegionPorts, listen_at_api_address};
-use crate::open_files::ConnectionLimits;
+use crate::data_api_lookup::GatewayDataApiLookup;
+use crate::descriptor_limits::ConnectionLimits;
+use crate::engine_logs::EngineLogFetcher;
+use crate::network::{RegionEndpointAllocator, listen_at_api_address};
 use crate::query_cancels::QueryCancelForwarder;
-use crate::{aurora_resume, certificates, event_logging, gateway_registry, monitoring};
+use crate::{
+    api_certificate_renewal, aurora_resume, event_logging, gateway_registry, monitoring_wiring,
+};
 
 /// `CACertificateIdentifier` of every instance: the region's own authority.
 const CA_IDENTIFIER: &str = "quorate-root-g1";
 
 /// The per-region state from which a gateway builds its API services, for every region that it serves.
 #[derive(Default)]
-struct GatewayServiceInputs {
+struct RegionServiceStates {
     rds: Vec<RdsRegion>,
     caches: Vec<ElastiCacheRegion>,
     dynamodb: Vec<DynamoDbRegion>,
-    histories: Vec<(GatewayRegion, Arc<MetricHistory>)>,
+    histories: Vec<(GatewayRegionClients, Arc<MetricHistoryClient>)>,
 }
 
-impl GatewayServiceInputs {
+impl RegionServiceStates {
     fn add(
         &mut self,
-        region: &GatewayRegion,
-        config: &Config,
+        region: &GatewayRegionClients,
+        config: &InstallationConfig,
         relay: &Relay,
-        forwarder: &Arc<Forwarder>,
+        forwarder: &Arc<AwsCallForwarder>,
     ) {
-        let ports = RegionPorts::new(relay.clone(), region.clone(), config.endpoint_ports);
+        let ports =
+            RegionEndpointAllocator::new(relay.clone(), region.clone(), config.endpoint_ports);
         let ports: Arc<dyn EndpointAllocator> = Arc::new(ports);
         let subnets = forwarder
             .serves("ec2")
@@ -76,8 +79,8 @@ impl GatewayServiceInputs {
         let routes = Arc::new(RoutingTable::new(catalog.view().clone()));
         let calls = PartitionClient::new(region.caller.clone(), routes);
         let calls = Arc::new(calls.reading_from(config.eventual_reads()));
-        let history = monitoring::history_of(region, config);
-        let usage = monitoring::table_usage(region, &history);
+        let history = monitoring_wiring::history_of(region, config);
+        let usage = monitoring_wiring::table_usage(region, &history);
         self.histories.push((region.clone(), history));
         self.dynamodb.push(DynamoDbRegion {
             usage,
@@ -92,7 +95,7 @@ impl GatewayServiceInputs {
             figures: Arc::new(PartitionStatsCache::new(calls.clone())),
             limits: ThroughputLimiter::default(),
             is_for_tests: config.is_for_tests,
-            links: RegionLinks::new(catalog.view().clone()),
+            links: CrossRegionCaller::new(catalog.view().clone()),
             calls,
         });
         self.caches.push(ElastiCacheRegion {
@@ -108,14 +111,14 @@ impl GatewayServiceInputs {
             nearest_versions,
         });
         self.rds.push(RdsRegion {
-            links: RegionLinks::new(catalog.view().clone()),
+            links: CrossRegionCaller::new(catalog.view().clone()),
             name,
             zones,
             catalog,
             window_hour: config.window_hour_utc,
             endpoint_address: config.endpoint_address,
             ports: ports.clone(),
-            logs: Arc::new(EngineLogs::new(region)),
+            logs: Arc::new(EngineLogFetcher::new(region)),
             endpoint_host: config.reported_host(),
             subnets,
             nearest_versions,
@@ -125,8 +128,8 @@ impl GatewayServiceInputs {
 }
 
 fn start_relay(
-    config: &Config,
-    regions: &[GatewayRegion],
+    config: &InstallationConfig,
+    regions: &[GatewayRegionClients],
     files_max: usize,
     stop: &CancellationToken,
 ) -> anyhow::Result<Relay> {
@@ -150,15 +153,15 @@ fn start_relay(
         files_max,
         ..RelayConfig::default()
     };
-    let cancels: Arc<dyn CancelHandler> = Arc::new(cancels);
+    let cancels: Arc<dyn PostgresCancelHandler> = Arc::new(cancels);
     Relay::start(relay_config, Some(cancels), stop.clone()).context("the relays cannot be started")
 }
 
 /// Serves DNS for the endpoints' names. If the port for this host's own resolver is taken, the gateway runs without it.
 async fn serve_dns(
     layout: &DataFolder,
-    config: &Config,
-    (relay, switch): (&Relay, &Arc<BackendSwitch>),
+    config: &InstallationConfig,
+    (relay, switch): (&Relay, &Arc<ApiBackendSwitch>),
     stop: &CancellationToken,
 ) -> anyhow::Result<Option<SocketAddr>> {
     let delegated = config
@@ -179,22 +182,22 @@ async fn serve_dns(
 }
 
 /// The API's listening port. Requests wait until the gateway's services are attached to it.
-pub(crate) struct ApiListener {
-    pub(crate) switch: Arc<BackendSwitch>,
+pub(crate) struct BoundApiPort {
+    pub(crate) switch: Arc<ApiBackendSwitch>,
     api: SocketAddr,
     relay_files_max: usize,
     tls: ListenerTls,
     floating: watch::Sender<Option<Arc<TcpListener>>>,
 }
 
-impl ApiListener {
+impl BoundApiPort {
     /// Starts listening on the API's port. The task ends after `stop`, when the requests under way are answered.
     pub(crate) async fn open(
-        config: &Config,
+        config: &InstallationConfig,
         stop: &CancellationToken,
-    ) -> anyhow::Result<(ApiListener, JoinHandle<()>)> {
+    ) -> anyhow::Result<(BoundApiPort, JoinHandle<()>)> {
         let defaults = FrontDoorConfig::default();
-        let switch = Arc::new(BackendSwitch::default());
+        let switch = Arc::new(ApiBackendSwitch::default());
         let max = ConnectionLimits::find(defaults.connections_max)?;
         let settings = FrontDoorConfig {
             listen: config.api,
@@ -216,9 +219,9 @@ impl ApiListener {
             tracing::warn!("{risk} {remedy}");
         }
         if let Some(files) = offer.files {
-            certificates::follow_files(files, front_door.tls(), stop)?;
+            api_certificate_renewal::follow_files(files, front_door.tls(), stop)?;
         }
-        let listener = ApiListener {
+        let listener = BoundApiPort {
             tls: front_door.tls(),
             floating: front_door.floating_listener(),
             switch,
@@ -241,10 +244,10 @@ impl ApiListener {
 /// Starts a gateway's background tasks for one region: they follow its nodes and endpoints, and register the gateway in its
 /// catalog.
 fn follow(
-    region: &GatewayRegion,
+    region: &GatewayRegionClients,
     relay: &Relay,
-    listener: &ApiListener,
-    config: &Config,
+    listener: &BoundApiPort,
+    config: &InstallationConfig,
     stop: &CancellationToken,
 ) {
     let catalog = region.remote.catalog();
@@ -281,8 +284,8 @@ fn follow(
 }
 
 fn follow_metrics(
-    metrics: &Arc<PrometheusPage>,
-    histories: &[(GatewayRegion, Arc<MetricHistory>)],
+    metrics: &Arc<PrometheusExporter>,
+    histories: &[(GatewayRegionClients, Arc<MetricHistoryClient>)],
 ) {
     for (region, history) in histories {
         let name = region.name().clone();
@@ -297,7 +300,7 @@ pub(crate) struct Gateway {
     /// The backends to which the API listener routes requests.
     pub(crate) backends: ApiBackends,
     /// The gateway's PID and addresses, by which commands on this host find it.
-    pub(crate) running: RunningProcess,
+    pub(crate) running: RunningProcessRecord,
     pub(crate) relay: Relay,
 }
 
@@ -305,14 +308,14 @@ impl Gateway {
     /// Starts the gateway's services, and the relays for these regions' endpoints.
     pub(crate) async fn start(
         layout: &DataFolder,
-        config: &Config,
-        listener: &ApiListener,
-        regions: &[GatewayRegion],
+        config: &InstallationConfig,
+        listener: &BoundApiPort,
+        regions: &[GatewayRegionClients],
         stop: &CancellationToken,
     ) -> anyhow::Result<Gateway> {
         let forwarder = Arc::new(config.forwarder()?);
         let relay = start_relay(config, regions, listener.relay_files_max, stop)?;
-        let running = RunningProcess {
+        let running = RunningProcessRecord {
             pid: std::process::id(),
             api: listener.api_at(Ipv4Addr::LOCALHOST.into()),
             regions: regions.iter().map(|r| r.name().clone()).collect(),
@@ -321,14 +324,14 @@ impl Gateway {
             endpoint_address: Some(config.endpoint_address),
             is_starting: false,
             tls: config.tls_offer(),
-            receivers: DeliveryTargets::of(config),
+            receivers: ConfiguredReceivers::of(config),
         };
-        certificates::follow_regions(config, regions, &listener.tls, stop);
-        let mut services = GatewayServiceInputs::default();
+        api_certificate_renewal::follow_regions(config, regions, &listener.tls, stop);
+        let mut services = RegionServiceStates::default();
         for region in regions {
             services.add(region, config, &relay, &forwarder);
         }
-        let GatewayServiceInputs {
+        let RegionServiceStates {
             rds,
             caches,
             dynamodb,
@@ -348,19 +351,19 @@ impl Gateway {
             forwarder: forwarder.clone(),
         };
         let dynamodb = DynamoDbService::new(dynamodb);
-        let metrics = Arc::new(PrometheusPage::new(relay.clone(), dynamodb.counters()));
+        let metrics = Arc::new(PrometheusExporter::new(relay.clone(), dynamodb.counters()));
         follow_metrics(&metrics, &histories);
         let mut services: Vec<Arc<dyn AwsService>> = vec![
             secrets,
-            Arc::new(DataService::start(Box::new(directory.clone()))),
+            Arc::new(DataApiService::start(Box::new(directory.clone()))),
             rds_service(rds),
             elasticache_service(caches),
             Arc::new(dynamodb),
             kms.into_service(),
         ];
         services.push(crate::fis::fis_service(regions, &services));
-        monitoring::add_services(&mut services, &histories, config, &forwarder)?;
-        let gate = crate::access::add_services(&mut services, regions, config);
+        monitoring_wiring::add_services(&mut services, &histories, config, &forwarder)?;
+        let gate = crate::authorization_wiring::add_services(&mut services, regions, config);
         let clients = crate::service_calls::add_services(
             &mut services,
             &histories,
@@ -368,8 +371,8 @@ impl Gateway {
             &gate,
             &forwarder,
         );
-        crate::log_exports::start(&histories, &clients);
-        crate::proxies::start(&histories, &clients, config, &gate, &relay, stop)?;
+        crate::log_export_wiring::start(&histories, &clients);
+        crate::proxy_wiring::start(&histories, &clients, config, &gate, &relay, stop)?;
         regions
             .iter()
             .for_each(|region| follow(region, &relay, listener, config, stop));

@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Catalog, Record, Txn};
-use quorate_installation::config::Config;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::tls::ApiTlsSettings;
-use quorate_network::HostSettings;
-use quorate_region::PeerRole;
+use quorate_network::ProcessNetworkSettings;
+use quorate_region::ProcessRole;
 
 use crate::network::keep_registered;
 
@@ -38,11 +38,11 @@ impl Record for GatewayRecord {
 /// Registers this gateway's address in the catalog, retrying until it succeeds.
 pub(crate) async fn register(
     catalog: Catalog,
-    role: PeerRole,
+    role: ProcessRole,
     api: SocketAddr,
     tls: ApiTlsSettings,
 ) {
-    let PeerRole::Gateway(name) = role else {
+    let ProcessRole::Gateway(name) = role else {
         return;
     };
     let record = GatewayRecord {
@@ -57,8 +57,8 @@ pub(crate) async fn register(
 }
 
 /// Keeps this gateway's network settings in the catalog, until the future is dropped.
-pub(crate) async fn register_settings(region: GatewayRegion, config: Config) {
-    let PeerRole::Gateway(name) = &region.identity.role else {
+pub(crate) async fn register_settings(region: GatewayRegionClients, config: InstallationConfig) {
+    let ProcessRole::Gateway(name) = &region.identity.role else {
         return;
     };
     // The gateway of `quorate host` has its node's name.
@@ -66,7 +66,7 @@ pub(crate) async fn register_settings(region: GatewayRegion, config: Config) {
     let settings = |sources| config.gateway_settings(sources, node.clone());
     keep_registered(
         region.remote.catalog(),
-        HostSettings::gateway_id(name),
+        ProcessNetworkSettings::gateway_id(name),
         settings,
     )
     .await;

@@ -2,13 +2,13 @@
 //!
 //! Owns how the parts are put together. Must not decide anything about a region or a database.
 
-mod access;
 mod agents;
+mod api_certificate_renewal;
 mod archive_check;
 mod aurora_resume;
-mod backups;
+mod authorization_wiring;
+mod backup_status;
 mod catalog_reachability;
-mod certificates;
 mod cli;
 mod commands;
 mod confinement;
@@ -17,27 +17,27 @@ mod controllers;
 mod copies;
 mod cpu_priority;
 mod cross_region_handlers;
-mod data_api;
+mod data_api_lookup;
+mod descriptor_limits;
 mod disk_rollback;
 mod engine_logs;
 mod engines;
 mod event_logging;
-mod example;
+mod example_resources;
 mod fis;
 mod gateway;
 mod gateway_registry;
-mod log_exports;
-mod log_files;
+mod log_export_wiring;
+mod log_tail;
 mod logging;
-mod monitoring;
+mod monitoring_wiring;
 mod network;
 mod node;
 mod node_context;
-mod notifications;
-mod open_files;
+mod notification_wiring;
 mod output;
 mod plaintext_migration;
-mod proxies;
+mod proxy_wiring;
 mod query_cancels;
 mod resource_owner_lookup;
 mod retired_copies;
@@ -47,7 +47,7 @@ mod sns_topics;
 mod store_quarantine;
 mod store_scrub;
 mod test_mode;
-mod threads;
+mod thread_pools;
 mod up;
 mod volume_mount;
 mod welcome_message;
@@ -64,7 +64,7 @@ fn main() -> ExitCode {
     // Only the owner may read the files that this process and its engines make. Folders that others must traverse get an explicit
     // mode.
     umask(Mode::from_bits_truncate(0o077));
-    if let Err(error) = open_files::raise_limit() {
+    if let Err(error) = descriptor_limits::raise_limit() {
         eprintln!("quorate: the limit on open files stays as it is: {error}");
     }
     // This binary also runs as an engine's supervisor (guard), which must start before any thread exists.
@@ -72,7 +72,7 @@ fn main() -> ExitCode {
     let first = args.next().unwrap_or_default();
     name_process(&first);
     if first == "guard" {
-        return quorate_engines::supervisor::main(args);
+        return quorate_engines::guard::main(args);
     }
     if first == quorate_aurora::mount_protocol::MOUNT_COMMAND {
         return volume_mount::main();

@@ -11,31 +11,31 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_base::UnixMillis;
 use quorate_control::{
-    Catalog, CatalogReplica, HealthCheck, Lease, NodeRecord, RegionLinks, Txn, follow_directory,
-    has_duplicate, keep_time, serve_clocks, watch_exits,
+    Catalog, CatalogReplica, CrossRegionCaller, NodeLeaseHandle, NodeRecord, NodeSelfCheck, Txn,
+    follow_directory, has_duplicate, keep_time, serve_clocks, watch_exits,
 };
 use quorate_dynamodb::host::PartitionHost;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_metrics::MetricRecorder;
 use quorate_rds::cross_region::CrossRegionPoller;
-use quorate_recovery::{ArchiveScrub, CatalogArchiver, encrypt_old_backups};
-use quorate_region::NodeInfo;
+use quorate_recovery::{ArchiveScrubber, CatalogArchiver, encrypt_old_backups};
+use quorate_region::NodeContactInfo;
 use quorate_region::transport::{RpcRouter, RpcServer};
 use quorate_views::doctor::serve_time;
 use quorate_views::metrics::report_disk;
 use quorate_volume::SegmentHost;
 
-use crate::agents::{AgentParts, NodeAgents, aurora_agent, cache_agent, rds_agent};
+use crate::agents::{AgentDependencies, NodeAgents, aurora_agent, cache_agent, rds_agent};
 use crate::archive_check::{open_archive, report_archive};
 use crate::controllers::spawn_controllers;
 use crate::disk_rollback::check_disk;
-use crate::engines::HostEngines;
+use crate::engines::HostEngineFinder;
 use crate::network::{source_addresses, spawn_network};
 use crate::node_context::NodeContext;
 use crate::plaintext_migration::encrypt_old_data;
 use crate::retired_copies::RetiredCopyCleaner;
 use crate::shutdown::NodeShutdownTokens;
-use crate::store_quarantine::NodeStore;
+use crate::store_quarantine::NodeStoreKind;
 use crate::store_scrub::StoreScrubber;
 
 /// The key in a node's session for its join token's generation (renewal count), stored as four bytes.
@@ -48,7 +48,7 @@ const RETRY: Duration = Duration::from_millis(100);
 pub(crate) async fn run(
     folder: PathBuf,
     added: PathBuf,
-    config: Config,
+    config: InstallationConfig,
     stop: NodeShutdownTokens,
 ) -> anyhow::Result<()> {
     let own = NodeContext::load(&folder, &config)?;
@@ -62,13 +62,13 @@ pub(crate) async fn run(
     let mut router = RpcRouter::default();
     let replica = own.open_replica(&folder, &config).await?;
     let catalog = own.catalog(replica.as_ref(), &mut router);
-    let lease = Lease::new(config.lease());
+    let lease = NodeLeaseHandle::new(config.lease());
     let buckets = config.bucket_server(&own.identity.map.region)?;
     let opened = opened.map(|it| own.bind_archive(it.with_buckets_at(buckets), catalog.view()));
     let archive = opened.as_ref().ok().cloned();
     let refuses = crate::confinement::refuses_encrypted(&folder, &config);
-    let engines = HostEngines::of_node(&folder, &config, added)?;
-    let parts = AgentParts {
+    let engines = HostEngineFinder::of_node(&folder, &config, added)?;
+    let parts = AgentDependencies {
         folder: &folder,
         config: &config,
         own: &own,
@@ -165,12 +165,12 @@ async fn work_until_damage(
 
 /// Spawns the node's maintenance tasks: clock checks, reports, and the catalog's backup.
 fn spawn_upkeep(
-    parts: &AgentParts<'_>,
+    parts: &AgentDependencies<'_>,
     replica: Option<&Arc<CatalogReplica>>,
     has_time: &CancellationToken,
     router: &mut RpcRouter,
 ) -> JoinSet<()> {
-    let AgentParts {
+    let AgentDependencies {
         folder,
         own,
         catalog,
@@ -195,7 +195,7 @@ fn spawn_upkeep(
         .filter(|voter| voter.node != id)
         .cloned()
         .collect();
-    let health = HealthCheck::new(folder, own.info.address, parts.config.lease(), router);
+    let health = NodeSelfCheck::new(folder, own.info.address, parts.config.lease(), router);
     tasks.spawn(health.run(peers, caller.clone(), lease.clone(), replica.cloned()));
     tasks.spawn(keep_time(
         id,
@@ -213,7 +213,7 @@ fn spawn_upkeep(
         lease: lease.clone(),
     };
     tasks.spawn(after(has_time, retired.run()));
-    if let Some(upkeep) = crate::monitoring::of_node(parts, router, &mut tasks) {
+    if let Some(upkeep) = crate::monitoring_wiring::of_node(parts, router, &mut tasks) {
         tasks.spawn(after(has_time, upkeep));
     }
     if let Some(archive) = parts.archive {
@@ -226,7 +226,7 @@ fn spawn_upkeep(
         );
         archiver.route(router);
         tasks.spawn(after(has_time, archiver.run(lease.clone())));
-        let scrub = ArchiveScrub {
+        let scrub = ArchiveScrubber {
             archive: archive.clone(),
             catalog: catalog.clone(),
             region: own.identity.map.region.clone(),
@@ -259,7 +259,7 @@ fn after<F: Future<Output = ()>>(
 
 /// Runs the controllers until the region stops. Engines then stop on all nodes, which must not trigger failovers.
 fn decide(
-    parts: &AgentParts<'_>,
+    parts: &AgentDependencies<'_>,
     replica: &Arc<CatalogReplica>,
     tables: &Arc<PartitionHost>,
     stop: &NodeShutdownTokens,
@@ -272,7 +272,7 @@ fn decide(
     let owner = parts.own.owner(&config);
     let envoy = CrossRegionPoller {
         catalog: parts.catalog.clone(),
-        links: RegionLinks::new(parts.catalog.view().clone()),
+        links: CrossRegionCaller::new(parts.catalog.view().clone()),
         archive: archive.clone(),
         owner: owner.clone(),
         scratch: parts.folder.join("arriving"),
@@ -289,7 +289,7 @@ fn decide(
 
 /// Renews the node's session for as long as it is polled, once no other process is found to do so.
 fn keep_session(
-    parts: &AgentParts<'_>,
+    parts: &AgentDependencies<'_>,
     is_alone: &CancellationToken,
 ) -> impl Future<Output = ()> + use<> {
     let (own, lease, view) = (parts.own, parts.lease.clone(), parts.catalog.view().clone());
@@ -306,11 +306,11 @@ async fn stopped_log(
     replica: Option<&Arc<CatalogReplica>>,
     segments: &SegmentHost,
     dynamodb: &PartitionHost,
-) -> (NodeStore, String) {
+) -> (NodeStoreKind, String) {
     let (store, log, why) = tokio::select! {
-        why = broken(replica) => (NodeStore::Catalog, "copy of the catalog", why.to_string()),
-        why = segments.stopped() => (NodeStore::Segments, "log of segments", why.to_string()),
-        why = dynamodb.stopped() => (NodeStore::Tables, "log of DynamoDB partitions", why.to_string()),
+        why = broken(replica) => (NodeStoreKind::Catalog, "copy of the catalog", why.to_string()),
+        why = segments.stopped() => (NodeStoreKind::Segments, "log of segments", why.to_string()),
+        why = dynamodb.stopped() => (NodeStoreKind::Tables, "log of DynamoDB partitions", why.to_string()),
     };
     (store, format!("{log} has stopped and the node ends: {why}"))
 }
@@ -328,7 +328,7 @@ async fn broken(replica: Option<&Arc<CatalogReplica>>) -> String {
 async fn join_region(
     replica: Option<&Arc<CatalogReplica>>,
     own: &NodeContext,
-    config: &Config,
+    config: &InstallationConfig,
     is_alone: &CancellationToken,
 ) -> anyhow::Result<()> {
     let form = async {
@@ -338,7 +338,7 @@ async fn join_region(
         }
     };
     let refuse_twin = async {
-        let NodeInfo { id, address, .. } = &own.info;
+        let NodeContactInfo { id, address, .. } = &own.info;
         if has_duplicate(id, own.voters.clone(), own.caller.clone(), config.lease()).await {
             bail!(
                 "another host runs as node {id}, at {address}. This one is a copy of it, and is refused: empty its data folder, and \
@@ -352,7 +352,12 @@ async fn join_region(
 }
 
 /// Registers this node in the catalog, retrying until it succeeds.
-async fn register(catalog: &Catalog, own: &NodeContext, config: &Config, refuses_encrypted: bool) {
+async fn register(
+    catalog: &Catalog,
+    own: &NodeContext,
+    config: &InstallationConfig,
+    refuses_encrypted: bool,
+) {
     let info = &own.info;
     let sources = source_addresses(own.identity.map.nodes.iter().map(|node| node.address));
     let record = NodeRecord {

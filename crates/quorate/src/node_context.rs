@@ -8,46 +8,46 @@ use anyhow::{Context, bail};
 
 use quorate_archive::Archive;
 use quorate_cipher::Cipher;
-use quorate_consensus::{GroupConfig, Voter};
+use quorate_consensus::{RaftVoterConfig, VoterContact};
 use quorate_control::{Catalog, CatalogReplica, RemoteCatalog, View};
 use quorate_dynamodb::host::{HotPartitionLimits, PartitionHost, PartitionHostConfig};
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::{RootKeys, unlock_tables};
-use quorate_installation::region_clients::{GatewayRegion, keep_directory, voters};
+use quorate_installation::region_clients::{GatewayRegionClients, keep_directory, voters};
 use quorate_metrics::MetricRecorder;
-use quorate_rds::events::ResourceOwner;
-use quorate_recovery::{RegionKeys, await_current_voter, marker_folder_of};
+use quorate_rds::events::RegionAccount;
+use quorate_recovery::{CatalogArchiveKeys, await_current_voter, marker_folder_of};
 use quorate_region::transport::{RpcClient, RpcRouter};
-use quorate_region::{NodeInfo, PeerRole, ProcessIdentity};
+use quorate_region::{NodeContactInfo, ProcessIdentity, ProcessRole};
 use quorate_volume::SegmentHost;
 use quorate_volume::store::SegmentStoreOptions;
 
-use crate::store_quarantine::NodeStore;
+use crate::store_quarantine::NodeStoreKind;
 
 /// This node's identity, address, encryption keys and RPC client.
 #[derive(Clone)]
 pub(crate) struct NodeContext {
     pub(crate) identity: ProcessIdentity,
-    pub(crate) info: NodeInfo,
-    pub(crate) voters: Vec<Voter>,
+    pub(crate) info: NodeContactInfo,
+    pub(crate) voters: Vec<VoterContact>,
     /// Encrypts the node's stores.
     pub(crate) cipher: Cipher,
-    data_key: quorate_cipher::Key,
+    data_key: quorate_cipher::EncryptionKey,
     pub(crate) caller: Arc<RpcClient>,
 }
 
 impl NodeContext {
     /// The AWS account and region that this node's resources belong to.
-    pub(crate) fn owner(&self, config: &Config) -> ResourceOwner {
-        ResourceOwner {
+    pub(crate) fn owner(&self, config: &InstallationConfig) -> RegionAccount {
+        RegionAccount {
             region: self.info.id.zone().region(),
             account: config.account_id.clone(),
         }
     }
 
     /// A client of the region, as the command line has one.
-    pub(crate) fn region(&self) -> GatewayRegion {
-        GatewayRegion {
+    pub(crate) fn region(&self) -> GatewayRegionClients {
+        GatewayRegionClients {
             identity: self.identity.clone(),
             remote: RemoteCatalog::follow(self.voters.clone(), self.caller.clone()),
             caller: self.caller.clone(),
@@ -69,10 +69,10 @@ impl NodeContext {
         waited.with_context(|| format!("cannot listen on {address}"))
     }
 
-    pub(crate) fn load(folder: &Path, config: &Config) -> anyhow::Result<NodeContext> {
+    pub(crate) fn load(folder: &Path, config: &InstallationConfig) -> anyhow::Result<NodeContext> {
         let identity = ProcessIdentity::load(&folder.join("identity"))
             .context("a node needs its identity: join with a token from `quorate region token`")?;
-        let PeerRole::Node(id) = &identity.role else {
+        let ProcessRole::Node(id) = &identity.role else {
             bail!("the identity in {} is a gateway's", folder.display());
         };
         let info = identity
@@ -97,13 +97,13 @@ impl NodeContext {
     pub(crate) async fn open_dynamodb(
         &self,
         folder: &Path,
-        config: &Config,
+        config: &InstallationConfig,
         catalog: &Catalog,
         recorder: &MetricRecorder,
     ) -> anyhow::Result<Arc<PartitionHost>> {
         let host = |folder| PartitionHostConfig {
             cipher: self.cipher.clone(),
-            own: Voter {
+            own: VoterContact {
                 node: self.info.id.clone(),
                 address: self.info.address,
             },
@@ -123,8 +123,8 @@ impl NodeContext {
             Ok(PartitionHost::open(host(folder), catalog.clone(), self.caller.clone()).await?)
         };
         // Unlock the encrypted folder first: while it is locked, the file that marks it as damaged cannot be seen.
-        unlock_tables(&folder.join(NodeStore::Tables.name()), &self.data_key)?;
-        NodeStore::Tables.open(folder, open).await
+        unlock_tables(&folder.join(NodeStoreKind::Tables.name()), &self.data_key)?;
+        NodeStoreKind::Tables.open(folder, open).await
     }
 
     /// Opens the segments of volumes on this node.
@@ -139,40 +139,40 @@ impl NodeContext {
             let opening = move || SegmentHost::open(&folder, id, caller, options);
             Ok(tokio::task::spawn_blocking(opening).await??)
         };
-        NodeStore::Segments.open(folder, open).await
+        NodeStoreKind::Segments.open(folder, open).await
     }
 
     /// Opens the catalog's replica, if this node votes.
     pub(crate) async fn open_replica(
         &self,
         folder: &Path,
-        config: &Config,
+        config: &InstallationConfig,
     ) -> anyhow::Result<Option<Arc<CatalogReplica>>> {
         if !self.info.voter {
             return Ok(None);
         }
-        let own = Voter {
+        let own = VoterContact {
             node: self.info.id.clone(),
             address: self.info.address,
         };
         let open = async |raft: PathBuf| {
             let voters = self.voters.clone();
             let caller = self.caller.clone();
-            let group = GroupConfig {
+            let group = RaftVoterConfig {
                 cipher: self.cipher.clone(),
-                had_log: NodeStore::Catalog.was_set_aside(folder)?,
-                ..GroupConfig::default()
+                had_log: NodeStoreKind::Catalog.was_set_aside(folder)?,
+                ..RaftVoterConfig::default()
             };
             Ok(CatalogReplica::open(&own, voters, &raft, &group, config.lease(), caller).await?)
         };
-        NodeStore::Catalog.open(folder, open).await.map(Some)
+        NodeStoreKind::Catalog.open(folder, open).await.map(Some)
     }
 
     /// Gives the archive the region's keys, and has it refuse writes where it is not the region's.
     pub(crate) fn bind_archive(&self, archive: Archive, view: &View) -> Archive {
         let (region, catalog) = (self.identity.map.region.clone(), view.clone());
         archive
-            .with_keys(RegionKeys(view.clone()))
+            .with_keys(CatalogArchiveKeys(view.clone()))
             .with_landmark(move || marker_folder_of(&region, &catalog))
     }
 

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_control::Lease;
-use quorate_journal::encrypted::PlaintextMigration;
+use quorate_control::NodeLeaseHandle;
+use quorate_journal::encrypted::PlaintextMigrationHandle;
 use quorate_volume::SegmentHost;
 
 const SUBJECT: &str = "unsealed data";
@@ -13,9 +13,13 @@ const RETRY_AFTER: Duration = Duration::from_secs(300);
 
 /// Encrypts the plaintext data that an older release left in this node's stores, and returns when none is left. Until then, the
 /// node reports a warning to the operator.
-pub(crate) async fn encrypt_old_data(node: PathBuf, segments: Arc<SegmentHost>, lease: Lease) {
+pub(crate) async fn encrypt_old_data(
+    node: PathBuf,
+    segments: Arc<SegmentHost>,
+    lease: NodeLeaseHandle,
+) {
     loop {
-        let databases = PlaintextMigration::below(&node);
+        let databases = PlaintextMigrationHandle::below(&node);
         let store = segments.store_with_old_data();
         if databases.is_empty() && store.is_none() {
             return lease.warn(SUBJECT, None);
@@ -27,7 +31,9 @@ pub(crate) async fn encrypt_old_data(node: PathBuf, segments: Arc<SegmentHost>, 
             )),
         );
         let work = move || {
-            databases.iter().try_for_each(PlaintextMigration::encrypt)?;
+            databases
+                .iter()
+                .try_for_each(PlaintextMigrationHandle::encrypt)?;
             anyhow::Ok(store.map_or(Ok(()), |store| store.encrypt_old_data())?)
         };
         // Use a detached thread, so that the node's shutdown does not wait for it.

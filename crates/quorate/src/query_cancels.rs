@@ -10,8 +10,8 @@ use tokio::net::TcpStream;
 
 use quorate_base::RegionName;
 use quorate_control::{BoxedFuture, Catalog, NodeRecord};
-use quorate_gateway::relay::CancelHandler;
-use quorate_rds::clusters::multi_az::primary_behind;
+use quorate_gateway::relay::PostgresCancelHandler;
+use quorate_rds::clusters::multi_az_endpoints::primary_behind;
 use quorate_rds_agent::{CANCEL_METHOD, CancelQueryRequest};
 use quorate_region::transport::RpcClient;
 
@@ -74,7 +74,7 @@ async fn pass_on(target: SocketAddr, packet: &[u8]) -> anyhow::Result<()> {
     Ok(())
 }
 
-impl CancelHandler for QueryCancelForwarder {
+impl PostgresCancelHandler for QueryCancelForwarder {
     fn deliver<'a>(
         &'a self,
         endpoint_id: &'a str,

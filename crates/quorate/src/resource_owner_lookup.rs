@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use quorate_base::{Arn, RegionName};
-use quorate_control::{Catalog, CatalogError, RegionLink, RegionLinks, View};
+use quorate_control::{Catalog, CatalogError, CrossRegionCaller, RegionLink, View};
 use quorate_neighbours::{NeighbourRegion, offer};
-use quorate_rds::secrets::MasterSecretOwners;
+use quorate_rds::master_secrets::MasterSecretOwners;
 use quorate_region::transport::RpcRouter;
 use quorate_secrets::SecretsService;
-use quorate_wire::access::ContextDepth;
-use quorate_wire::access::OwnerLookup;
-use quorate_wire::access::{
-    RequiredPermission, RequiredPermissions, ResourceOwnerLookup, unavailable,
+use quorate_wire::call_permissions::OwnerDataToFetch;
+use quorate_wire::call_permissions::RequiredContextLevel;
+use quorate_wire::call_permissions::{
+    PermissionsFuture, RequiredPermission, ResourceOwnerLookup, unavailable,
 };
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::AuthenticatedApiCall;
 
 /// The RPC that asks a resource's region to complete a required permission (a [`RequiredPermission`]) with the resource's tags, policy and key.
 const COMPLETE: &str = "access.complete";
@@ -23,7 +23,7 @@ const ABSENT_KEYS_MAX: usize = 10_000;
 
 /// Registers the handler for other regions' authorization lookups. Its answers reflect all changes that this region has
 /// acknowledged.
-pub(crate) fn route(catalog: Catalog, links: &Arc<RegionLinks>, router: &mut RpcRouter) {
+pub(crate) fn route(catalog: Catalog, links: &Arc<CrossRegionCaller>, router: &mut RpcRouter) {
     offer(links, router, COMPLETE, move |from, need| {
         let catalog = catalog.clone();
         async move {
@@ -52,7 +52,7 @@ fn complete_here(
 
 /// Looks up resources' tags, policies and keys for authorization, in this process's regions and in linked ones.
 pub(crate) struct CrossRegionOwnerLookup {
-    regions: BTreeMap<RegionName, (Catalog, Arc<RegionLinks>)>,
+    regions: BTreeMap<RegionName, (Catalog, Arc<CrossRegionCaller>)>,
     /// The ARNs of KMS keys that their regions do not have. Key ids are random, so these keys will never exist, and are not looked
     /// up again.
     absent_keys: Mutex<BTreeSet<String>>,
@@ -61,7 +61,7 @@ pub(crate) struct CrossRegionOwnerLookup {
 impl CrossRegionOwnerLookup {
     pub(crate) fn new(regions: &[(RegionName, Catalog)]) -> CrossRegionOwnerLookup {
         let with_links = |(name, catalog): (_, Catalog)| {
-            let links = RegionLinks::new(catalog.view().clone());
+            let links = CrossRegionCaller::new(catalog.view().clone());
             (name, (catalog, links))
         };
         CrossRegionOwnerLookup {
@@ -74,7 +74,7 @@ impl CrossRegionOwnerLookup {
         &self,
         owner: NeighbourRegion,
         mut need: RequiredPermission,
-    ) -> Result<Vec<RequiredPermission>, FrontDoorError> {
+    ) -> Result<Vec<RequiredPermission>, ApiListenerError> {
         let absent_keys = || self.absent_keys.lock().expect("no holder panics");
         let is_on_key = need.action.starts_with("kms:");
         if is_on_key && absent_keys().contains(&need.resource) {
@@ -111,7 +111,7 @@ impl ResourceOwnerLookup for CrossRegionOwnerLookup {
         &'a self,
         from: &'a RegionName,
         mut need: RequiredPermission,
-    ) -> RequiredPermissions<'a> {
+    ) -> PermissionsFuture<'a> {
         Box::pin(async move {
             let (catalog, links) = self
                 .regions
@@ -120,7 +120,7 @@ impl ResourceOwnerLookup for CrossRegionOwnerLookup {
             match need.resource.parse::<Arn>() {
                 Ok(arn) if arn.service == "secretsmanager" => {
                     let reading = secret_needs(catalog, from, &arn).await?;
-                    if need.lookup == Some(OwnerLookup::Data) {
+                    if need.lookup == Some(OwnerDataToFetch::Data) {
                         return Ok(reading);
                     }
                     // The first permission is that on the secret itself, with its tags.
@@ -134,7 +134,7 @@ impl ResourceOwnerLookup for CrossRegionOwnerLookup {
                         .await
                 }
                 _ => {
-                    if need.lookup == Some(OwnerLookup::Data) {
+                    if need.lookup == Some(OwnerDataToFetch::Data) {
                         // Bring the catalog view up to date: the handler reads with a quorum, and must not find a backup that
                         // authorization missed.
                         catalog.read::<RegionLink>("").await.map_err(unavailable)?;
@@ -151,14 +151,14 @@ async fn secret_needs(
     catalog: &Catalog,
     region: &RegionName,
     secret: &Arn,
-) -> Result<Vec<RequiredPermission>, FrontDoorError> {
+) -> Result<Vec<RequiredPermission>, ApiListenerError> {
     let service = SecretsService::new(
         [(region.clone(), catalog.clone())],
         &MasterSecretOwners,
         false,
     )
     .into_service();
-    let blank = VerifiedCall {
+    let blank = AuthenticatedApiCall {
         region: region.clone(),
         account: secret.account.clone(),
         access_key: String::new(),
@@ -171,8 +171,8 @@ async fn secret_needs(
     };
     service
         .needs(
-            &crate::data_api::value_call(&blank, &secret.to_string()),
-            ContextDepth::Keys,
+            &crate::data_api_lookup::value_call(&blank, &secret.to_string()),
+            RequiredContextLevel::Keys,
         )
         .await
 }

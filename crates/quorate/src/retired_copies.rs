@@ -4,16 +4,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{CatalogError, Lease, Txn, View, next_tick};
-use quorate_disposal::{CopyOwner, RetiredCopies, RetiredCopy};
+use quorate_control::{CatalogError, NodeLeaseHandle, Txn, View, next_tick};
+use quorate_disposal::{CopyOwner, RetiredCopy, RetiredCopyStore};
 use quorate_elasticache::events::add_event;
 use quorate_elasticache::model::Cache;
-use quorate_rds::events::{ResourceOwner, instance_event};
+use quorate_rds::events::{RegionAccount, instance_event};
 use quorate_rds::model::{EventCategory, Instance};
 use quorate_rds_agent::{disk_of, has_failed};
 use quorate_views::metrics::report_retired;
 
-use crate::copies::{RegionNodes, evidence_for};
+use crate::copies::{RegionWithLiveNodes, evidence_for};
 use crate::node_context::NodeContext;
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -23,9 +23,9 @@ const EXPIRE_EVERY: Duration = Duration::from_secs(60);
 pub(crate) struct RetiredCopyCleaner {
     pub(crate) folder: PathBuf,
     pub(crate) own: NodeContext,
-    pub(crate) owner: ResourceOwner,
+    pub(crate) owner: RegionAccount,
     pub(crate) catalog: quorate_control::Catalog,
-    pub(crate) lease: Lease,
+    pub(crate) lease: NodeLeaseHandle,
 }
 
 /// Takes a step in each period, and logs the first of a series of failures.
@@ -56,9 +56,9 @@ impl RetiredCopyCleaner {
 
     async fn with_copies<T: Send + 'static>(
         &self,
-        work: impl FnOnce(RetiredCopies) -> std::io::Result<T> + Send + 'static,
+        work: impl FnOnce(RetiredCopyStore) -> std::io::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
-        let retired = RetiredCopies::of_node(&self.folder);
+        let retired = RetiredCopyStore::of_node(&self.folder);
         Ok(tokio::task::spawn_blocking(move || work(retired)).await??)
     }
 
@@ -71,7 +71,7 @@ impl RetiredCopyCleaner {
         if due.is_empty() {
             return Ok(());
         }
-        let nodes = RegionNodes::read(&self.own.region(), &self.owner.account).await?;
+        let nodes = RegionWithLiveNodes::read(&self.own.region(), &self.owner.account).await?;
         for copy in due {
             if let Some(evidence) = evidence_for(&nodes, self.node(), &copy).await? {
                 self.with_copies(move |retired| retired.expire(&copy, evidence, now))

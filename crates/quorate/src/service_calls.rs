@@ -6,26 +6,26 @@ use std::sync::{Arc, OnceLock, Weak};
 use bytes::Bytes;
 use http::Response;
 use quorate_base::BoxedFuture;
-use quorate_cloudformation::{CloudFormationService, StackRegion};
-use quorate_cloudwatch::MetricHistory;
+use quorate_cloudformation::{CloudFormationRegion, CloudFormationService};
+use quorate_cloudwatch::MetricHistoryClient;
 use quorate_control::{CatalogError, View};
-use quorate_delivery::{DeliveryRegion, EventSourceMappingService, KinesisDestination};
-use quorate_gateway::forward::Forwarder;
-use quorate_iam::{AccessKey, AuthenticatedCaller, Authorizer};
-use quorate_installation::config::Config;
-use quorate_installation::region_clients::GatewayRegion;
-use quorate_sdk::{ApiTransport, CallDestination, CallerIdentity, Client};
+use quorate_delivery::{DeliveryRegionContext, EventSourceMappingService, KinesisDestination};
+use quorate_gateway::forward::AwsCallForwarder;
+use quorate_iam::{AuthenticatedCaller, Authorizer, ResolvedAccessKey};
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_sdk::{ApiTransport, CallRouting, DelegatedIdentity, RegionApiClient};
 use quorate_tagging::TaggingService;
-use quorate_wire::access::{ServiceRole, unavailable, unreadable};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{AwsService, LocalOrUpstream, VerifiedCall};
+use quorate_wire::call_permissions::{ServiceRole, unavailable, unreadable};
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::{AuthenticatedApiCall, AwsService, CallHandlingSide};
 
 /// Routes and authorizes calls between services, as the API listener does for clients.
 struct ServiceCallRouter {
     /// The services that calls are routed to. The references are weak, because some of the services hold this router.
     services: OnceLock<Vec<Weak<dyn AwsService>>>,
     gate: Arc<Authorizer>,
-    forwarder: Arc<Forwarder>,
+    forwarder: Arc<AwsCallForwarder>,
     is_for_tests: bool,
 }
 
@@ -33,10 +33,10 @@ impl ServiceCallRouter {
     /// Resolves the caller anew for each call, so that revoking an access key stops the CloudFormation stacks that use it.
     fn caller(
         &self,
-        actor: &CallerIdentity,
+        actor: &DelegatedIdentity,
         via: &str,
-        call: &mut VerifiedCall,
-    ) -> Result<Option<AuthenticatedCaller>, FrontDoorError> {
+        call: &mut AuthenticatedApiCall,
+    ) -> Result<Option<AuthenticatedCaller>, ApiListenerError> {
         let directory = &self.gate.directory;
         let session = actor
             .role
@@ -59,7 +59,7 @@ impl ServiceCallRouter {
         );
         let key = match directory.find(&id, token.as_deref()) {
             Err(_) if self.is_for_tests && !self.gate.refuses_in_tests(&id) => {
-                AccessKey::unchecked(&id, &call.account)
+                ResolvedAccessKey::unchecked(&id, &call.account)
             }
             found => found?,
         };
@@ -87,11 +87,11 @@ impl ApiTransport for ServiceCallRouter {
 
     fn send<'a>(
         &'a self,
-        actor: &'a CallerIdentity,
-        route: CallDestination,
+        actor: &'a DelegatedIdentity,
+        route: CallRouting,
         name: &'a str,
-        mut call: VerifiedCall,
-    ) -> BoxedFuture<'a, Result<Response<Bytes>, FrontDoorError>> {
+        mut call: AuthenticatedApiCall,
+    ) -> BoxedFuture<'a, Result<Response<Bytes>, ApiListenerError>> {
         Box::pin(async move {
             let caller = actor
                 .via
@@ -109,11 +109,11 @@ impl ApiTransport for ServiceCallRouter {
                 .into_iter()
                 .find(|service| service.signing_name() == name)
                 .filter(|service| match route {
-                    CallDestination::Public => {
+                    CallRouting::Public => {
                         !self.forwards(name)
-                            || !matches!(service.side(&call), LocalOrUpstream::There)
+                            || !matches!(service.side(&call), CallHandlingSide::There)
                     }
-                    route => route == CallDestination::Own,
+                    route => route == CallRouting::Own,
                 });
             let gate = self.gate.clone();
             let Some(service) = own else {
@@ -141,7 +141,7 @@ impl ApiTransport for ServiceCallRouter {
 }
 
 /// The Python interpreters to try. pip and pipx put a package's interpreter beside its programs.
-fn pythons(config: &Config) -> Vec<PathBuf> {
+fn pythons(config: &InstallationConfig) -> Vec<PathBuf> {
     if let Some(python) = &config.sam_python {
         return vec![python.clone()];
     }
@@ -178,36 +178,38 @@ fn destinations(view: &View) -> Result<Vec<KinesisDestination>, CatalogError> {
 /// Adds stacks, delivery and tagging on top of a gateway's other services, and returns a client for each region.
 pub(crate) fn add_services(
     services: &mut Vec<Arc<dyn AwsService>>,
-    regions: &[(GatewayRegion, Arc<MetricHistory>)],
-    config: &Config,
+    regions: &[(GatewayRegionClients, Arc<MetricHistoryClient>)],
+    config: &InstallationConfig,
     gate: &Arc<Authorizer>,
-    forwarder: &Arc<Forwarder>,
-) -> Vec<Client> {
+    forwarder: &Arc<AwsCallForwarder>,
+) -> Vec<RegionApiClient> {
     let router = Arc::new(ServiceCallRouter {
         services: OnceLock::new(),
         gate: gate.clone(),
         forwarder: forwarder.clone(),
         is_for_tests: config.is_for_tests,
     });
-    let client = |region: &GatewayRegion| Client {
+    let client = |region: &GatewayRegionClients| RegionApiClient {
         endpoints: router.clone(),
         region: region.name().clone(),
         account: config.account_id.clone(),
-        actor: CallerIdentity::default(),
-        route: CallDestination::Public,
+        actor: DelegatedIdentity::default(),
+        route: CallRouting::Public,
     };
-    let stacks = regions.iter().map(|(region, _)| StackRegion {
+    let stacks = regions.iter().map(|(region, _)| CloudFormationRegion {
         catalog: region.remote.catalog(),
         client: client(region),
         skips_other_types: config.skip_other_types,
         pythons: pythons(config),
     });
-    let feeds = regions.iter().map(|(region, history)| DeliveryRegion {
-        recorder: history.recorder.clone(),
-        catalog: region.remote.catalog(),
-        client: client(region),
-        destinations,
-    });
+    let feeds = regions
+        .iter()
+        .map(|(region, history)| DeliveryRegionContext {
+            recorder: history.recorder.clone(),
+            catalog: region.remote.catalog(),
+            client: client(region),
+            destinations,
+        });
     let clients = Vec::from_iter(regions.iter().map(|(region, _)| client(region)));
     services.push(EventSourceMappingService::start(feeds).into_service());
     services.push(TaggingService(clients.clone()).into_service());

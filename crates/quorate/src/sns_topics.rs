@@ -9,15 +9,15 @@ use http::{HeaderMap, HeaderValue, Method};
 use quorate_base::{Arn, BoxedFuture};
 use quorate_cloudwatch::AlarmNotifier;
 use quorate_delivery::SnsMessage;
-use quorate_gateway::forward::{DEFAULT, Forwarder, Webhook};
-use quorate_installation::config::Config;
-use quorate_installation::delivery_targets::{DeliveryDestination, DeliveryTargets};
-use quorate_wire::service::VerifiedCall;
+use quorate_gateway::forward::{AwsCallForwarder, DEFAULT, Webhook};
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::delivery_targets::{ConfiguredReceivers, DeliveryDestination};
+use quorate_wire::service::AuthenticatedApiCall;
 
 pub(crate) struct SnsTopicReceivers {
     webhooks: BTreeMap<String, Webhook>,
-    forwarder: Arc<Forwarder>,
-    receivers: DeliveryTargets,
+    forwarder: Arc<AwsCallForwarder>,
+    receivers: ConfiguredReceivers,
 }
 
 fn parse(topic: &str) -> Option<Arn> {
@@ -48,8 +48,8 @@ fn form(topic: &str, message: &SnsMessage) -> String {
 
 impl SnsTopicReceivers {
     pub(crate) fn new(
-        config: &Config,
-        forwarder: Arc<Forwarder>,
+        config: &InstallationConfig,
+        forwarder: Arc<AwsCallForwarder>,
     ) -> anyhow::Result<SnsTopicReceivers> {
         let mut webhooks = BTreeMap::new();
         for (topic, url) in &config.alarm_webhooks {
@@ -61,7 +61,7 @@ impl SnsTopicReceivers {
         Ok(SnsTopicReceivers {
             webhooks,
             forwarder,
-            receivers: DeliveryTargets::of(config),
+            receivers: ConfiguredReceivers::of(config),
         })
     }
 
@@ -81,7 +81,7 @@ impl SnsTopicReceivers {
         if let Some(webhook) = self.webhook(&arn) {
             return webhook.post(&message.body).await;
         }
-        let call = VerifiedCall {
+        let call = AuthenticatedApiCall {
             body: form(topic, message).into(),
             region: arn.region,
             account: arn.account,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
-use quorate_disposal::{CopyOwner, DisposalReason, RetiredCopies};
+use quorate_disposal::{CopyOwner, DisposalReason, RetiredCopyStore};
 use quorate_installation::region_setup::make_own_folder;
 use quorate_journal::{damage_in, note_damage, scrub};
 
@@ -17,30 +17,33 @@ const LAST_SCRUB_MAX: Duration = Duration::from_secs(120);
 
 /// One of a node's replicated data stores: the catalog, DynamoDB's tables, or Aurora's segments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum NodeStore {
+pub(crate) enum NodeStoreKind {
     Catalog,
     Tables,
     Segments,
 }
 
-impl NodeStore {
-    pub(crate) const ALL: [NodeStore; 3] =
-        [NodeStore::Catalog, NodeStore::Tables, NodeStore::Segments];
+impl NodeStoreKind {
+    pub(crate) const ALL: [NodeStoreKind; 3] = [
+        NodeStoreKind::Catalog,
+        NodeStoreKind::Tables,
+        NodeStoreKind::Segments,
+    ];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
-            NodeStore::Catalog => "raft",
-            NodeStore::Tables => "dynamodb",
-            NodeStore::Segments => "segments",
+            NodeStoreKind::Catalog => "raft",
+            NodeStoreKind::Tables => "dynamodb",
+            NodeStoreKind::Segments => "segments",
         }
     }
 
     pub(crate) fn databases(self, node: &Path) -> Vec<PathBuf> {
         let folder = node.join(self.name());
         match self {
-            NodeStore::Catalog => vec![folder],
-            NodeStore::Tables => quorate_dynamodb::host::databases(&folder),
-            NodeStore::Segments => vec![folder.join("pages")],
+            NodeStoreKind::Catalog => vec![folder],
+            NodeStoreKind::Tables => quorate_dynamodb::host::databases(&folder),
+            NodeStoreKind::Segments => vec![folder.join("pages")],
         }
     }
 
@@ -50,7 +53,7 @@ impl NodeStore {
 
     /// Whether a copy of this store is retired in a node's folder.
     pub(crate) fn was_set_aside(self, node: &Path) -> std::io::Result<bool> {
-        Ok(RetiredCopies::of_node(node)
+        Ok(RetiredCopyStore::of_node(node)
             .list()?
             .iter()
             .any(|copy| copy.owner == self.owner()))
@@ -83,7 +86,7 @@ impl NodeStore {
 
     /// Names what the store lacks, if the rest of it would be discarded for that.
     fn missing_part(self, node: &Path) -> Option<String> {
-        let part = (self == NodeStore::Tables)
+        let part = (self == NodeStoreKind::Tables)
             .then(|| quorate_dynamodb::host::missing_half(&node.join(self.name())))??;
         Some(format!("{} is missing", part.display()))
     }
@@ -103,7 +106,7 @@ impl NodeStore {
             "a damaged copy is set aside, and refilled from the other zones"
         );
         let replaced = DisposalReason::Replaced {
-            retired: RetiredCopies::of_node(node),
+            retired: RetiredCopyStore::of_node(node),
             owner: self.owner(),
             member: self.name().to_owned(),
             why: why.clone(),
@@ -118,7 +121,7 @@ impl NodeStore {
     pub(crate) async fn scrub(self, node: &Path) -> Option<(PathBuf, String)> {
         let (databases, folder) = (self.databases(node), node.join(self.name()));
         let verify = move |database: &Path| match scrub(database).map_err(std::io::Error::other)? {
-            None if self == NodeStore::Segments => quorate_volume::store::scrub_log(&folder),
+            None if self == NodeStoreKind::Segments => quorate_volume::store::scrub_log(&folder),
             damage => Ok(damage),
         };
         let (found, finding) = tokio::sync::oneshot::channel();

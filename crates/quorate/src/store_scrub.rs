@@ -12,20 +12,20 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Lease, RemoteCatalog};
-use quorate_disposal::{RetiredCopies, RetiredCopy};
+use quorate_control::{NodeLeaseHandle, RemoteCatalog};
+use quorate_disposal::{RetiredCopy, RetiredCopyStore};
 use quorate_dynamodb::status_report::TableStatusCollector;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_journal::note_damage;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 use quorate_views::status::region_status;
 use quorate_volume::SegmentHost;
 use quorate_volume::protocol::VolumeId;
 
 use crate::node_context::NodeContext;
-use crate::store_quarantine::NodeStore;
+use crate::store_quarantine::NodeStoreKind;
 
-/// The RPC method. It takes a [`StoreCommand`], and returns [`NodeCopies`].
+/// The RPC method. It takes a [`StoreMaintenanceRequest`], and returns [`NodeStoreReport`].
 pub(crate) const STORE_METHOD: &str = "node.stores";
 
 /// The RPC method that scrubs a volume's pages. It takes the volume's id, and returns the number of damaged ones.
@@ -40,11 +40,11 @@ const HEALTHY_POLLS_MIN: u32 = 3;
 
 /// An order that a node carries out before it describes its stores.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) enum StoreCommand {
+pub(crate) enum StoreMaintenanceRequest {
     Describe,
-    Scrub(NodeStore),
+    Scrub(NodeStoreKind),
     /// Treat the store as damaged.
-    Rebuild(NodeStore),
+    Rebuild(NodeStoreKind),
 }
 
 /// The last scrub of a store since its node started.
@@ -57,8 +57,8 @@ pub(crate) struct StoreScrubResult {
 
 /// The state of a node's stores, and the copies that it keeps out of service.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct NodeCopies {
-    pub(crate) scrubs: BTreeMap<NodeStore, StoreScrubResult>,
+pub(crate) struct NodeStoreReport {
+    pub(crate) scrubs: BTreeMap<NodeStoreKind, StoreScrubResult>,
     pub(crate) retired: Vec<RetiredCopy>,
 }
 
@@ -66,7 +66,7 @@ pub(crate) struct NodeCopies {
 #[derive(Clone)]
 pub(crate) struct StoreScrubber {
     folder: PathBuf,
-    last: watch::Sender<BTreeMap<NodeStore, StoreScrubResult>>,
+    last: watch::Sender<BTreeMap<NodeStoreKind, StoreScrubResult>>,
 }
 
 impl StoreScrubber {
@@ -75,37 +75,43 @@ impl StoreScrubber {
         segments: Arc<SegmentHost>,
         router: &mut RpcRouter,
     ) -> StoreScrubber {
-        router.on(PAGES_METHOD, move |_: RpcPeer, volume: String| {
-            let segments = segments.clone();
-            async move {
-                segments
-                    .scrub_volume(&VolumeId(volume))
-                    .await
-                    .map_err(|error| error.to_string())
-            }
-        });
+        router.on(
+            PAGES_METHOD,
+            move |_: AuthenticatedRpcCaller, volume: String| {
+                let segments = segments.clone();
+                async move {
+                    segments
+                        .scrub_volume(&VolumeId(volume))
+                        .await
+                        .map_err(|error| error.to_string())
+                }
+            },
+        );
         let scrubs = StoreScrubber {
             folder: folder.to_owned(),
             last: watch::Sender::default(),
         };
         let serving = scrubs.clone();
-        router.on(STORE_METHOD, move |_: RpcPeer, order: StoreCommand| {
-            let serving = serving.clone();
-            async move {
-                serving
-                    .answer(order)
-                    .await
-                    .map_err(|error| error.to_string())
-            }
-        });
+        router.on(
+            STORE_METHOD,
+            move |_: AuthenticatedRpcCaller, order: StoreMaintenanceRequest| {
+                let serving = serving.clone();
+                async move {
+                    serving
+                        .answer(order)
+                        .await
+                        .map_err(|error| error.to_string())
+                }
+            },
+        );
         scrubs
     }
 
-    async fn answer(&self, order: StoreCommand) -> io::Result<NodeCopies> {
+    async fn answer(&self, order: StoreMaintenanceRequest) -> io::Result<NodeStoreReport> {
         match order {
-            StoreCommand::Describe => {}
-            StoreCommand::Scrub(store) => self.scrub(store).await,
-            StoreCommand::Rebuild(store) => {
+            StoreMaintenanceRequest::Describe => {}
+            StoreMaintenanceRequest::Scrub(store) => self.scrub(store).await,
+            StoreMaintenanceRequest::Rebuild(store) => {
                 let first = store
                     .databases(&self.folder)
                     .into_iter()
@@ -115,19 +121,24 @@ impl StoreScrubber {
                 self.record(store, UnixMillis::now(), Some((first, why)));
             }
         }
-        let retired = RetiredCopies::of_node(&self.folder).list()?;
-        Ok(NodeCopies {
+        let retired = RetiredCopyStore::of_node(&self.folder).list()?;
+        Ok(NodeStoreReport {
             scrubs: self.last.borrow().clone(),
             retired,
         })
     }
 
-    async fn scrub(&self, store: NodeStore) {
+    async fn scrub(&self, store: NodeStoreKind) {
         let began_at = UnixMillis::now();
         self.record(store, began_at, store.scrub(&self.folder).await);
     }
 
-    fn record(&self, store: NodeStore, began_at: UnixMillis, damage: Option<(PathBuf, String)>) {
+    fn record(
+        &self,
+        store: NodeStoreKind,
+        began_at: UnixMillis,
+        damage: Option<(PathBuf, String)>,
+    ) {
         self.last.send_modify(|last| {
             // Damage that was found stands until the store is refilled.
             let damage = last.remove(&store).and_then(|it| it.damage).or(damage);
@@ -140,8 +151,8 @@ impl StoreScrubber {
     pub(crate) async fn watch(
         &self,
         own: &NodeContext,
-        lease: &Lease,
-        config: &Config,
+        lease: &NodeLeaseHandle,
+        config: &InstallationConfig,
     ) -> io::Result<String> {
         let (database, why) = tokio::select! {
             damage = self.first_damage() => damage?,
@@ -174,7 +185,7 @@ impl StoreScrubber {
         }
         tokio::time::sleep(every.min(FIRST_SCRUB_AFTER)).await;
         loop {
-            for store in NodeStore::ALL {
+            for store in NodeStoreKind::ALL {
                 self.scrub(store).await;
             }
             tokio::time::sleep(every).await;

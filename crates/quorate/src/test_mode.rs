@@ -2,13 +2,16 @@
 
 use quorate_dynamodb::api::table_prefix;
 use quorate_gateway::front_door::{AccessKeyResetFn, TestMode};
-use quorate_installation::config::Config;
-use quorate_sdk::{ApiError, CallerIdentity, Client};
+use quorate_installation::config::InstallationConfig;
+use quorate_sdk::{ApiError, DelegatedIdentity, RegionApiClient};
 use quorate_wire::client::texts;
 use serde_json::json;
 
 /// The gateway's support for test mode; none outside of test mode.
-pub(crate) fn test_mode(config: &Config, clients: Vec<Client>) -> Option<TestMode> {
+pub(crate) fn test_mode(
+    config: &InstallationConfig,
+    clients: Vec<RegionApiClient>,
+) -> Option<TestMode> {
     config.is_for_tests.then(|| TestMode {
         account: config.account_id.clone(),
         regions: clients.iter().map(|client| client.region.clone()).collect(),
@@ -19,18 +22,18 @@ pub(crate) fn test_mode(config: &Config, clients: Vec<Client>) -> Option<TestMod
     })
 }
 
-async fn reset(clients: Vec<Client>, key: String) -> Result<(), String> {
+async fn reset(clients: Vec<RegionApiClient>, key: String) -> Result<(), String> {
     table_prefix(&key)
         .ok_or("An empty key, or one that begins with AKIA or ASIA, has no tables of its own.")?;
     for client in clients {
-        delete_tables(&client.acting_as(CallerIdentity::authorized(&key)))
+        delete_tables(&client.acting_as(DelegatedIdentity::authorized(&key)))
             .await
             .map_err(|error| error.to_string())?;
     }
     Ok(())
 }
 
-async fn delete_tables(client: &Client) -> Result<(), ApiError> {
+async fn delete_tables(client: &RegionApiClient) -> Result<(), ApiError> {
     let mut input = json!({});
     loop {
         let page = client.call("dynamodb", "ListTables", &input).await?;

@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use quorate_base::RegionName;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_views::doctor::{self, FindingSeverity};
 
 /// The welcome message that is printed when the regions are running.
 pub(crate) fn of_running(
     layout: &DataFolder,
-    config: &Config,
+    config: &InstallationConfig,
     regions: &[RegionName],
     api: SocketAddr,
 ) -> String {
@@ -76,7 +76,7 @@ pub(crate) fn of_running(
 }
 
 /// The welcome message for a host on which Quorate is not running.
-pub(crate) fn of_stopped(layout: &DataFolder, config: &Config) -> String {
+pub(crate) fn of_stopped(layout: &DataFolder, config: &InstallationConfig) -> String {
     let quorate = program();
     let data = data_option(layout);
     format!(
@@ -86,7 +86,7 @@ pub(crate) fn of_stopped(layout: &DataFolder, config: &Config) -> String {
 }
 
 /// A warning line for each engine that is not installed, and for Aurora if it cannot run.
-fn lacks(layout: &DataFolder, config: &Config) -> String {
+fn lacks(layout: &DataFolder, config: &InstallationConfig) -> String {
     let mut findings = doctor::engines(layout, config);
     findings.push(doctor::aurora());
     let lines: String = findings

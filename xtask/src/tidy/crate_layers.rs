@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use toml::{Table, Value};
 
 use super::report::TidyReport;
-use super::tree::{SourceFile, SourceTree};
+use super::source_tree::{SourceFile, SourceTree};
 
 /// Folders from the bottom to the top. A crate imports from its own layer and from those below.
 const LAYERS: [&str; 6] = [

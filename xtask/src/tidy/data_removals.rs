@@ -1,7 +1,7 @@
 //! Checks that no new code removes folders or archived objects past the gate for users' data (`docs/design/damage.md`).
 
 use super::report::TidyReport;
-use super::tree::SourceTree;
+use super::source_tree::SourceTree;
 
 /// The calls that remove a folder, or objects of the archive.
 const CALLS: [&str; 4] = [
@@ -29,7 +29,7 @@ const ALLOWED: &[(&str, usize)] = &[
     ("services/insights/src/store.rs", 1),
     ("services/rds/src/controller/snapshot_cleanup.rs", 3),
     // These empty a data folder because the user has asked for it.
-    ("edge/installation/src/test_folder.rs", 1),
+    ("edge/installation/src/test_mode_folder.rs", 1),
     ("quorate/src/up/run.rs", 1),
     // These remove the rest of a member's folder, after its data has passed the gate or was set aside.
     ("data/engines/src/member/paths.rs", 3),
@@ -44,8 +44,8 @@ const ALLOWED: &[(&str, usize)] = &[
     ("data/engines/src/rootfs/repair.rs", 1),
     ("data/engines/src/rootfs/version_store.rs", 3),
     ("data/engines/src/smoke_test/environment.rs", 1),
-    ("data/images/src/tree.rs", 1),
-    ("data/mysql/src/collations.rs", 2),
+    ("data/images/src/unpack_folder.rs", 1),
+    ("data/mysql/src/collation_compat.rs", 2),
     ("data/mysql/src/paths.rs", 2),
     ("data/mysql/src/plugin.rs", 2),
     ("data/mysql/src/tools.rs", 1),

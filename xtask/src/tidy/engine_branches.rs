@@ -2,7 +2,7 @@
 //! `offerings/engine_properties.rs`.
 
 use super::report::TidyReport;
-use super::tree::SourceTree;
+use super::source_tree::SourceTree;
 
 const NAMES: [&str; 5] = [
     "Program::Postgres",
@@ -26,10 +26,10 @@ const CHOOSERS: [&str; 8] = [
     "crates/edge/views/src/doctor/engines.rs",
     "crates/quorate/src/engines.rs",
     "crates/services/aurora/src/agent/engine/server.rs",
-    "crates/services/rds-agent/src/engine.rs",
+    "crates/services/rds-agent/src/engine_traits.rs",
     "crates/services/rds-agent/src/installed_engines.rs",
     "crates/services/rds/src/offerings/engine.rs",
-    "crates/services/rds/src/offerings/version_notices.rs",
+    "crates/services/rds/src/offerings/substitution_notices.rs",
     "crates/services/rds/src/offerings/engine_properties.rs",
 ];
 
@@ -64,7 +64,7 @@ const ADAPTERS: &[&str] = &[
     "proof/",
     "quorate/src/commands/connect/client.rs",
     "quorate/src/console/sql.rs",
-    "quorate/src/data_api.rs",
+    "quorate/src/data_api_lookup.rs",
     "services/proxies/src/running_proxy.rs",
     "services/rds/src/clusters/transitions/endpoints.rs",
     "services/rds/src/proxies/proxy.rs",
@@ -78,7 +78,7 @@ const ADAPTERS: &[&str] = &[
     "services/rds-api/src/engines/",
     "services/rds-api/src/proxy/proxies.rs",
     "services/rds-api/src/stored_options.rs",
-    "services/rds/src/offerings/versions.rs",
+    "services/rds/src/offerings/version_compatibility.rs",
 ];
 
 /// Reports the crates' source files, except tests, that branch on the database engine without being allowed to.

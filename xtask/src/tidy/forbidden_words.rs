@@ -2,7 +2,7 @@
 //! names for which the field has a word.
 
 use super::report::TidyReport;
-use super::tree::SourceTree;
+use super::source_tree::SourceTree;
 
 /// The words that are forbidden. They are spelled in two halves, so that this file does not hold them.
 const WORDS: [&str; 3] = [

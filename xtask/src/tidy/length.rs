@@ -1,7 +1,7 @@
 //! Length limits for code files, for `lib.rs` and `mod.rs`, and for the README.
 
 use super::report::TidyReport;
-use super::tree::{SourceFile, SourceTree};
+use super::source_tree::{SourceFile, SourceTree};
 
 /// The most lines of a code file, tests included.
 const FILE_LINES_MAX: usize = 800;

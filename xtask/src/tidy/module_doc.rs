@@ -1,7 +1,7 @@
 //! Each Rust file opens by saying what it is for.
 
 use super::report::TidyReport;
-use super::tree::SourceTree;
+use super::source_tree::SourceTree;
 
 /// Checks that the first line of every `.rs` file is a `//!`.
 pub(crate) fn check(tree: &SourceTree, report: &mut TidyReport) {

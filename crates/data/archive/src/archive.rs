@@ -27,16 +27,16 @@ use tokio::sync::watch;
 
 use crate::credentials::sign_with;
 use crate::error::{is_device_failure, is_not_found};
-use crate::folder::ArchiveFolder;
-use crate::identity_check::KnownFolderLookup;
+use crate::folder_durability::ArchiveFolder;
+use crate::identity_check::ExpectedFolderProvider;
 use crate::limits::{
     CLAIMS_MAX, CONNECT_TIMEOUT, DESCRIPTION_BYTES_MAX, REQUEST_TIMEOUT, RETRIES_MAX, RETRY_FOR,
     RETRY_PAUSE, RETRY_PAUSE_MAX,
 };
 use crate::object_metadata::{DataFileId, ObjectMetadata};
 use crate::{
-    ArchiveConfig, ArchiveError, ArchiveKeyProvider, BucketServer, ObjectInfo, ObjectName,
-    ObjectOwner, S3Config,
+    ArchiveBucketConfig, ArchiveConfig, ArchiveError, ArchiveKeyProvider, ArchiveWriterIdentity,
+    ObjectFingerprint, ObjectName, UserBucketServer,
 };
 
 /// Suffix of the key of an object's metadata file.
@@ -48,9 +48,9 @@ const DATA_SUFFIX: &str = ".data";
 pub struct Archive {
     inner: Arc<ArchiveInner>,
     config: Arc<ArchiveConfig>,
-    pub(crate) bucket_server: Option<Arc<BucketServer>>,
+    pub(crate) bucket_server: Option<Arc<UserBucketServer>>,
     pub(crate) keys: Arc<dyn ArchiveKeyProvider>,
-    pub(crate) landmark: Option<KnownFolderLookup>,
+    pub(crate) landmark: Option<ExpectedFolderProvider>,
 }
 
 struct ArchiveInner {
@@ -63,7 +63,7 @@ struct ArchiveInner {
     is_poisoned: AtomicBool,
     /// Why the last health check found that the bucket cannot read objects back, if it did.
     flaw: Mutex<Option<String>>,
-    owner: watch::Sender<ObjectOwner>,
+    owner: watch::Sender<ArchiveWriterIdentity>,
 }
 
 impl fmt::Debug for Archive {
@@ -140,7 +140,7 @@ impl Archive {
     ///
     /// # Errors
     /// [`ArchiveError::NotFound`], [`ArchiveError::Corrupt`], or why the archive could not be queried.
-    pub async fn head(&self, name: &ObjectName) -> Result<ObjectInfo, ArchiveError> {
+    pub async fn head(&self, name: &ObjectName) -> Result<ObjectFingerprint, ArchiveError> {
         let found = self.described(name).await?;
         self.sync_way(&self.description_key(name)).await?;
         Ok(found.info)
@@ -164,7 +164,7 @@ impl Archive {
         found.ok_or_else(|| ArchiveError::NotFound { name: name.clone() })
     }
 
-    pub(crate) fn owner(&self) -> &watch::Sender<ObjectOwner> {
+    pub(crate) fn owner(&self) -> &watch::Sender<ArchiveWriterIdentity> {
         &self.inner.owner
     }
 
@@ -376,11 +376,11 @@ impl ArchiveInner {
     }
 }
 
-pub(crate) fn open_bucket(config: &S3Config) -> Result<AmazonS3Builder, ArchiveError> {
+pub(crate) fn open_bucket(config: &ArchiveBucketConfig) -> Result<AmazonS3Builder, ArchiveError> {
     sign_with(unsigned_bucket(config), config)
 }
 
-pub(crate) fn unsigned_bucket(config: &S3Config) -> AmazonS3Builder {
+pub(crate) fn unsigned_bucket(config: &ArchiveBucketConfig) -> AmazonS3Builder {
     quorate_tls::install_provider();
     let retry = RetryConfig {
         max_retries: RETRIES_MAX,

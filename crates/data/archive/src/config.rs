@@ -18,7 +18,7 @@ pub enum ArchiveConfig {
     /// A local folder, by absolute path. It is created if it is missing.
     Folder(PathBuf),
     /// A bucket of S3, or of a server that speaks its API.
-    S3(S3Config),
+    S3(ArchiveBucketConfig),
 }
 
 /// The raw `[archive]` configuration table. It accepts both a folder and a bucket, so that an error can name both.
@@ -26,7 +26,7 @@ pub enum ArchiveConfig {
 #[serde(deny_unknown_fields)]
 struct RawArchiveConfig {
     folder: Option<PathBuf>,
-    s3: Option<S3Config>,
+    s3: Option<ArchiveBucketConfig>,
 }
 
 impl TryFrom<RawArchiveConfig> for ArchiveConfig {
@@ -47,7 +47,7 @@ impl TryFrom<RawArchiveConfig> for ArchiveConfig {
 /// apart by it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct S3Config {
+pub struct ArchiveBucketConfig {
     /// The bucket's name. The bucket must exist.
     pub bucket: String,
     /// The region that requests are signed for.
@@ -93,7 +93,7 @@ impl ArchiveConfig {
     }
 }
 
-impl S3Config {
+impl ArchiveBucketConfig {
     fn decide_refusal(&self) -> Option<String> {
         if !is_bucket(&self.bucket) {
             return Some(format!(

@@ -7,7 +7,7 @@ use crate::error::is_not_found;
 use crate::limits::COPY_BYTES_MAX;
 use crate::object_metadata::ObjectMetadata;
 use crate::upload::UploadInput;
-use crate::{Archive, ArchiveError, ObjectInfo, ObjectName};
+use crate::{Archive, ArchiveError, ObjectFingerprint, ObjectName};
 
 impl Archive {
     /// Copies an object to a name that is free; it is durable, and lives on when `from` is removed.
@@ -22,7 +22,7 @@ impl Archive {
         &self,
         from: &ObjectName,
         to: &ObjectName,
-    ) -> Result<ObjectInfo, ArchiveError> {
+    ) -> Result<ObjectFingerprint, ArchiveError> {
         self.check_writable("copying to", to)?;
         let source = self.description(from).await?;
         let source = source.ok_or_else(|| ArchiveError::NotFound { name: from.clone() })?;

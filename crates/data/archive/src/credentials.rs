@@ -8,11 +8,11 @@ use async_trait::async_trait;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential};
 use object_store::{CredentialProvider, StaticCredentialProvider};
 
-use crate::{ArchiveError, S3Config};
+use crate::{ArchiveBucketConfig, ArchiveError};
 
 /// An AWS access key that signs requests, such as those to the archive's S3 bucket.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Credentials {
+pub struct AwsSigningCredentials {
     /// The access key id.
     pub access_key_id: String,
     /// The secret access key.
@@ -21,9 +21,9 @@ pub struct Credentials {
     pub session_token: Option<String>,
 }
 
-impl fmt::Debug for Credentials {
+impl fmt::Debug for AwsSigningCredentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Credentials(hidden)")
+        f.write_str("AwsSigningCredentials(hidden)")
     }
 }
 
@@ -61,7 +61,7 @@ const ROLE_VARIABLES: [(&str, AmazonS3ConfigKey); 8] = [
 /// [`ArchiveError::Refused`] when there is no key, [`ArchiveError::Io`] when the file cannot be read.
 pub(crate) fn sign_with(
     builder: AmazonS3Builder,
-    config: &S3Config,
+    config: &ArchiveBucketConfig,
 ) -> Result<AmazonS3Builder, ArchiveError> {
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     if config.use_role {
@@ -75,12 +75,12 @@ pub(crate) fn sign_with(
     }
     if let Some(path) = &config.credentials_file {
         let file = CredentialsFile {
-            last: Mutex::new(Arc::new(Credentials::load_file(path)?.into())),
+            last: Mutex::new(Arc::new(AwsSigningCredentials::load_file(path)?.into())),
             path: path.clone(),
         };
         return Ok(builder.with_credentials(Arc::new(file)));
     }
-    let key = Credentials::pick(variable).ok_or_else(|| {
+    let key = AwsSigningCredentials::pick(variable).ok_or_else(|| {
         refused(String::from(
             "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set, and neither credentials_file nor use_role is configured",
         ))
@@ -111,7 +111,8 @@ impl CredentialProvider for CredentialsFile {
 
     async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
         let path = self.path.clone();
-        let read = tokio::task::spawn_blocking(move || Credentials::load_file(&path)).await?;
+        let read =
+            tokio::task::spawn_blocking(move || AwsSigningCredentials::load_file(&path)).await?;
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         match read {
             Ok(key) => *last = Arc::new(key.into()),
@@ -121,8 +122,8 @@ impl CredentialProvider for CredentialsFile {
     }
 }
 
-impl From<Credentials> for AwsCredential {
-    fn from(key: Credentials) -> AwsCredential {
+impl From<AwsSigningCredentials> for AwsCredential {
+    fn from(key: AwsSigningCredentials) -> AwsCredential {
         AwsCredential {
             key_id: key.access_key_id,
             secret_key: key.secret_access_key,
@@ -131,16 +132,16 @@ impl From<Credentials> for AwsCredential {
     }
 }
 
-impl Credentials {
+impl AwsSigningCredentials {
     /// Reads the section `[default]` of a file in the form of AWS's `~/.aws/credentials`.
     ///
     /// # Errors
     /// [`ArchiveError::Io`]; [`ArchiveError::Refused`] if it has no key.
-    pub fn load_file(path: &Path) -> Result<Credentials, ArchiveError> {
+    pub fn load_file(path: &Path) -> Result<AwsSigningCredentials, ArchiveError> {
         let text = std::fs::read_to_string(path)
             .map_err(ArchiveError::io(format!("reading {}", path.display())))?;
         let values = default_section(&text);
-        Credentials::pick(|name| {
+        AwsSigningCredentials::pick(|name| {
             let found = values
                 .iter()
                 .rev()
@@ -155,9 +156,9 @@ impl Credentials {
         })
     }
 
-    fn pick(value: impl Fn(&str) -> Option<String>) -> Option<Credentials> {
+    fn pick(value: impl Fn(&str) -> Option<String>) -> Option<AwsSigningCredentials> {
         let value = |name: &str| value(name).filter(|text| !text.is_empty());
-        Some(Credentials {
+        Some(AwsSigningCredentials {
             access_key_id: value("AWS_ACCESS_KEY_ID")?,
             secret_access_key: value("AWS_SECRET_ACCESS_KEY")?,
             session_token: value("AWS_SESSION_TOKEN"),
@@ -193,10 +194,10 @@ fn default_section(text: &str) -> Vec<(&str, &str)> {
 mod tests {
     use super::*;
 
-    fn load(text: &str) -> Result<Credentials, ArchiveError> {
+    fn load(text: &str) -> Result<AwsSigningCredentials, ArchiveError> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
-        Credentials::load_file(file.path())
+        AwsSigningCredentials::load_file(file.path())
     }
 
     #[test]

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use object_store::ObjectStoreExt;
 
-use quorate_cipher::{Cipher, Key, TRAILER_BYTES};
+use quorate_cipher::{Cipher, EncryptionKey, TRAILER_BYTES};
 
 use crate::error::is_not_found;
-use crate::folder::blocking;
+use crate::folder_durability::blocking;
 use crate::object_metadata::{DataFileId, ObjectMetadata};
 use crate::upload::{UploadInput, UploadPartReader};
 use crate::{Archive, ArchiveError, ObjectName};
@@ -24,22 +24,22 @@ pub trait ArchiveKeyProvider: Send + Sync {
     ///
     /// # Errors
     /// When the key cannot be determined. The object is then not stored.
-    fn for_object(&self, name: &ObjectName) -> Result<Option<Key>, String>;
+    fn for_object(&self, name: &ObjectName) -> Result<Option<EncryptionKey>, String>;
 
     /// The keys that may have encrypted an object.
     ///
     /// # Errors
     /// When the keys are unavailable.
-    fn all(&self) -> Result<Vec<Key>, String>;
+    fn all(&self) -> Result<Vec<EncryptionKey>, String>;
 }
 
 /// A fixed list of keys, the first of which encrypts every new object.
-impl ArchiveKeyProvider for Vec<Key> {
-    fn for_object(&self, _: &ObjectName) -> Result<Option<Key>, String> {
+impl ArchiveKeyProvider for Vec<EncryptionKey> {
+    fn for_object(&self, _: &ObjectName) -> Result<Option<EncryptionKey>, String> {
         Ok(self.first().cloned())
     }
 
-    fn all(&self) -> Result<Vec<Key>, String> {
+    fn all(&self) -> Result<Vec<EncryptionKey>, String> {
         Ok(self.clone())
     }
 }
@@ -97,7 +97,11 @@ impl Archive {
     ///
     /// # Errors
     /// As [`Archive::fetch_file`] and [`Archive::store_file`]. The object stays readable whatever happens.
-    pub async fn encrypt_object(&self, name: &ObjectName, key: &Key) -> Result<bool, ArchiveError> {
+    pub async fn encrypt_object(
+        &self,
+        name: &ObjectName,
+        key: &EncryptionKey,
+    ) -> Result<bool, ArchiveError> {
         self.check_writable("encrypting", name)?;
         let old = self.described(name).await?;
         if !self.owned().await?.contains(&old.data.mark()) {
@@ -122,7 +126,7 @@ impl Archive {
         &self,
         name: &ObjectName,
         old: &ObjectMetadata,
-        key: &Key,
+        key: &EncryptionKey,
     ) -> Result<bool, ArchiveError> {
         let new = ObjectMetadata {
             data: DataFileId::random(old.data.mark())?,
@@ -156,7 +160,7 @@ impl Archive {
             .map_err(|error| self.failed_write("encrypting", name, error))
     }
 
-    pub(crate) fn key_for(&self, name: &ObjectName) -> Result<Option<Key>, ArchiveError> {
+    pub(crate) fn key_for(&self, name: &ObjectName) -> Result<Option<EncryptionKey>, ArchiveError> {
         self.keys
             .for_object(name)
             .map_err(|detail| ArchiveError::Refused {
@@ -247,7 +251,7 @@ mod tests {
                 .unwrap()
                 .success()
         };
-        let key = Key::random();
+        let key = EncryptionKey::random();
         let keyless = Archive::open(&ArchiveConfig::Folder(folder.path().to_owned())).unwrap();
         let archive = keyless.clone().with_keys(vec![key.clone()]);
         let text = Bytes::from("plain text.".repeat(PART_BYTES / 10));

@@ -113,11 +113,11 @@ impl ArchiveError {
     pub(crate) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> ArchiveError {
         let doing = doing.into();
         move |source| match decide_kind(&source) {
-            StoreErrorKind::NoSpace => ArchiveError::NoSpace {
+            ObjectStoreErrorKind::NoSpace => ArchiveError::NoSpace {
                 doing,
                 detail: source.to_string(),
             },
-            StoreErrorKind::Refused => ArchiveError::Refused {
+            ObjectStoreErrorKind::Refused => ArchiveError::Refused {
                 doing,
                 detail: source.to_string(),
             },
@@ -136,10 +136,10 @@ impl ArchiveError {
         move |error| {
             let detail = error.to_string();
             match decide_kind(&error) {
-                StoreErrorKind::NoSpace => ArchiveError::NoSpace { doing, detail },
-                StoreErrorKind::Refused => ArchiveError::Refused { doing, detail },
-                StoreErrorKind::Unreachable => ArchiveError::Unreachable { doing, detail },
-                StoreErrorKind::Other => ArchiveError::Io {
+                ObjectStoreErrorKind::NoSpace => ArchiveError::NoSpace { doing, detail },
+                ObjectStoreErrorKind::Refused => ArchiveError::Refused { doing, detail },
+                ObjectStoreErrorKind::Unreachable => ArchiveError::Unreachable { doing, detail },
+                ObjectStoreErrorKind::Other => ArchiveError::Io {
                     doing,
                     source: io::Error::other(error),
                 },
@@ -163,7 +163,7 @@ pub(crate) fn is_device_failure(error: &(dyn Error + 'static)) -> bool {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum StoreErrorKind {
+enum ObjectStoreErrorKind {
     NoSpace,
     Refused,
     Unreachable,
@@ -172,7 +172,7 @@ enum StoreErrorKind {
 
 /// Classifies an error by its source chain, outermost first. S3 responses are matched by text, because `object_store` keeps the
 /// status type private.
-fn decide_kind(error: &(dyn Error + 'static)) -> StoreErrorKind {
+fn decide_kind(error: &(dyn Error + 'static)) -> ObjectStoreErrorKind {
     for link in chain(error) {
         if let Some(
             object_store::Error::PermissionDenied { .. }
@@ -180,27 +180,27 @@ fn decide_kind(error: &(dyn Error + 'static)) -> StoreErrorKind {
             | object_store::Error::NotFound { .. },
         ) = link.downcast_ref()
         {
-            return StoreErrorKind::Refused;
+            return ObjectStoreErrorKind::Refused;
         }
         if let Some(error) = link.downcast_ref::<io::Error>() {
             match error.kind() {
                 io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-                    return StoreErrorKind::NoSpace;
+                    return ObjectStoreErrorKind::NoSpace;
                 }
                 io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
-                    return StoreErrorKind::Refused;
+                    return ObjectStoreErrorKind::Refused;
                 }
                 _ => {}
             }
         }
         if link.is::<HttpError>() {
-            return StoreErrorKind::Unreachable;
+            return ObjectStoreErrorKind::Unreachable;
         }
     }
     decide_kind_of_answer(&error.to_string())
 }
 
-fn decide_kind_of_answer(text: &str) -> StoreErrorKind {
+fn decide_kind_of_answer(text: &str) -> ObjectStoreErrorKind {
     const FULL: [&str; 4] = [
         "status code: 507",
         "StorageFull",
@@ -215,11 +215,11 @@ fn decide_kind_of_answer(text: &str) -> StoreErrorKind {
     ];
     let says = |words: &[&str]| words.iter().any(|word| text.contains(word));
     if says(&FULL) {
-        StoreErrorKind::NoSpace
+        ObjectStoreErrorKind::NoSpace
     } else if says(&FAILING) {
-        StoreErrorKind::Unreachable
+        ObjectStoreErrorKind::Unreachable
     } else {
-        StoreErrorKind::Other
+        ObjectStoreErrorKind::Other
     }
 }
 
@@ -273,16 +273,19 @@ mod tests {
         for (text, kind) in [
             (
                 "Server returned non-2xx status code: 507 Insufficient",
-                StoreErrorKind::NoSpace,
+                ObjectStoreErrorKind::NoSpace,
             ),
-            ("<Code>XMinioStorageFull</Code>", StoreErrorKind::NoSpace),
+            (
+                "<Code>XMinioStorageFull</Code>",
+                ObjectStoreErrorKind::NoSpace,
+            ),
             (
                 "Server returned non-2xx status code: 503 x",
-                StoreErrorKind::Unreachable,
+                ObjectStoreErrorKind::Unreachable,
             ),
             (
                 "Server returned non-2xx status code: 400 x",
-                StoreErrorKind::Other,
+                ObjectStoreErrorKind::Other,
             ),
         ] {
             assert_eq!(decide_kind_of_answer(text), kind, "{text}");

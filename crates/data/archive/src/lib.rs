@@ -5,34 +5,34 @@
 //! what an object is (a snapshot, a backup), who may read it, or when it may be deleted.
 
 mod archive;
-mod bucket;
 mod bucket_check;
 mod config;
 mod copy;
 mod credentials;
+mod download;
 mod encryption;
 mod error;
-mod fetch;
-mod folder;
+mod folder_durability;
 mod identity_check;
 mod limits;
 mod list;
 mod mirror;
 mod name;
-mod object_info;
+mod object_fingerprint;
 mod object_metadata;
-mod owner;
+mod object_ownership;
 mod remove;
 mod stream_checksum;
 mod upload;
+mod user_bucket;
 
 pub use archive::Archive;
-pub use bucket::{Bucket, BucketServer, is_bucket_name};
-pub use config::{ArchiveConfig, S3Config};
-pub use credentials::Credentials;
+pub use config::{ArchiveBucketConfig, ArchiveConfig};
+pub use credentials::AwsSigningCredentials;
 pub use encryption::ArchiveKeyProvider;
 pub use error::ArchiveError;
 pub use limits::{NAME_BYTES_MAX, OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 pub use name::ObjectName;
-pub use object_info::{ObjectInfo, Sha256Sum};
-pub use owner::ObjectOwner;
+pub use object_fingerprint::{ObjectFingerprint, Sha256Sum};
+pub use object_ownership::ArchiveWriterIdentity;
+pub use user_bucket::{UserBucket, UserBucketServer, is_bucket_name};

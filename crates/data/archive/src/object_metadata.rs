@@ -12,7 +12,7 @@ use rand::rngs::SysRng;
 use serde::{Deserialize, Serialize};
 
 use crate::encryption::stored_bytes;
-use crate::{ArchiveError, ObjectInfo, ObjectName, Sha256Sum};
+use crate::{ArchiveError, ObjectFingerprint, ObjectName, Sha256Sum};
 
 const FORMAT: &str = "quorate-archive-object";
 const VERSION: u32 = 1;
@@ -24,7 +24,7 @@ pub(crate) struct ObjectMetadata {
     /// The id of the file that holds the archive object's bytes.
     pub(crate) data: DataFileId,
     /// The archive object's size and checksum.
-    pub(crate) info: ObjectInfo,
+    pub(crate) info: ObjectFingerprint,
     /// The id of the key that encrypts the archive object; none if it is unencrypted.
     pub(crate) key: Option<String>,
     /// The earlier, unencrypted data file, which a crash may have left behind.
@@ -127,7 +127,7 @@ impl ObjectMetadata {
             data: DataFileId(written.data),
             key: written.key,
             replaces: written.replaces.map(DataFileId),
-            info: ObjectInfo {
+            info: ObjectFingerprint {
                 size_bytes: written.size_bytes,
                 sha256: written.sha256,
             },
@@ -168,7 +168,7 @@ mod tests {
             data: DataFileId(String::from("000102030405060708090a0b0c0d0e0f")),
             key: None,
             replaces: None,
-            info: ObjectInfo {
+            info: ObjectFingerprint {
                 size_bytes: 5,
                 sha256: Sha256Sum::from([7; 32]),
             },

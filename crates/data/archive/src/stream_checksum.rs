@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use ring::digest::{Context, SHA256};
 
-use crate::folder::blocking;
-use crate::{ArchiveError, ObjectInfo, Sha256Sum};
+use crate::folder_durability::blocking;
+use crate::{ArchiveError, ObjectFingerprint, Sha256Sum};
 
 /// The running size and SHA-256 checksum of the bytes of an archive object that were processed so far.
 pub(crate) struct StreamChecksum {
@@ -41,9 +41,9 @@ impl StreamChecksum {
         self.size_bytes
     }
 
-    pub(crate) fn info(&self) -> ObjectInfo {
+    pub(crate) fn info(&self) -> ObjectFingerprint {
         let sum = <[u8; 32]>::try_from(self.sum.clone().finish().as_ref());
-        ObjectInfo {
+        ObjectFingerprint {
             size_bytes: self.size_bytes,
             sha256: Sha256Sum::from(sum.expect("SHA-256 has 32 bytes")),
         }

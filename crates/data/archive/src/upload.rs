@@ -10,13 +10,13 @@ use tokio::fs::File;
 
 use quorate_cipher::{Cipher, ScratchFile};
 
+use crate::download::VerifiedPartStream;
 use crate::encryption::{encrypt_part, stored_bytes};
-use crate::fetch::VerifiedPartStream;
-use crate::folder::blocking;
+use crate::folder_durability::blocking;
 use crate::limits::{OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::object_metadata::ObjectMetadata;
 use crate::stream_checksum::StreamChecksum;
-use crate::{Archive, ArchiveError, ObjectInfo, ObjectName};
+use crate::{Archive, ArchiveError, ObjectFingerprint, ObjectName};
 
 impl Archive {
     /// Stores a copy of a file under a name that is free, and returns once it is durable.
@@ -32,7 +32,7 @@ impl Archive {
         &self,
         name: &ObjectName,
         file: &Path,
-    ) -> Result<ObjectInfo, ArchiveError> {
+    ) -> Result<ObjectFingerprint, ArchiveError> {
         self.check_writable("storing", name)?;
         let doing = format!("reading {}", file.display());
         let open = File::open(file)
@@ -60,7 +60,7 @@ impl Archive {
         &self,
         name: &ObjectName,
         file: &ScratchFile,
-    ) -> Result<ObjectInfo, ArchiveError> {
+    ) -> Result<ObjectFingerprint, ArchiveError> {
         self.check_writable("storing", name)?;
         self.store_from(
             name,
@@ -78,7 +78,7 @@ impl Archive {
         &self,
         name: &ObjectName,
         bytes: Bytes,
-    ) -> Result<ObjectInfo, ArchiveError> {
+    ) -> Result<ObjectFingerprint, ArchiveError> {
         self.check_writable("storing", name)?;
         self.store_from(
             name,
@@ -93,7 +93,7 @@ impl Archive {
         name: &ObjectName,
         input: UploadInput,
         doing: String,
-    ) -> Result<ObjectInfo, ArchiveError> {
+    ) -> Result<ObjectFingerprint, ArchiveError> {
         self.check_landmark("storing", name).await?;
         // Check cheaply that the name is free, before gigabytes are uploaded. The later conditional write of the metadata file is
         // authoritative.
@@ -122,7 +122,7 @@ impl Archive {
         name: &ObjectName,
         key: &Key,
         source: &mut UploadPartReader,
-    ) -> Result<ObjectInfo, ArchiveError> {
+    ) -> Result<ObjectFingerprint, ArchiveError> {
         let first = source.next_part().await?;
         let part_bytes = stored_bytes(PART_BYTES as u64, source.cipher.is_some()) as usize;
         if first.len() < part_bytes {
@@ -210,7 +210,7 @@ impl UploadPartReader {
     pub(crate) fn new(
         input: UploadInput,
         doing: String,
-        key: Option<quorate_cipher::Key>,
+        key: Option<quorate_cipher::EncryptionKey>,
     ) -> UploadPartReader {
         UploadPartReader {
             input,
@@ -250,7 +250,7 @@ impl UploadPartReader {
         }
     }
 
-    fn info(&self) -> ObjectInfo {
+    fn info(&self) -> ObjectFingerprint {
         self.summing.info()
     }
 }

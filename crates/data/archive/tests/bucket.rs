@@ -6,7 +6,9 @@ mod fake_s3;
 
 use std::path::{Path, PathBuf};
 
-use quorate_archive::{Archive, ArchiveConfig, ArchiveError, ObjectName, PART_BYTES, S3Config};
+use quorate_archive::{
+    Archive, ArchiveBucketConfig, ArchiveConfig, ArchiveError, ObjectName, PART_BYTES,
+};
 
 use fake_s3::FakeS3;
 
@@ -47,7 +49,7 @@ fn open(address: &str, bucket: &str, folder: &Path) -> Archive {
         "[default]\naws_access_key_id = AK\naws_secret_access_key = hunter2\n",
     )
     .unwrap();
-    let config = ArchiveConfig::S3(S3Config {
+    let config = ArchiveConfig::S3(ArchiveBucketConfig {
         bucket: bucket.to_owned(),
         region: String::from("us-east-1"),
         endpoint: Some(format!("http://{address}")),

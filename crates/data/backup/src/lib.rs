@@ -10,14 +10,15 @@ mod read_ahead;
 mod retention;
 
 pub use log_chain::{
-    ArchivedLogFile, LogChain, LogFileSeries, add_file, begin_chain, cut_missing, end_chain,
+    ArchivedLogFile, ArchivedLogRun, LogChain, add_file, begin_chain, cut_missing, end_chain,
     open_chain, record_idle_until,
 };
 pub use log_piece::{
-    LogPieceError, LogPieceHeader, LogPieceRange, LogPieceReader, PIECE_BYTES_MAX, write_piece,
+    LogPieceError, LogPieceHeader, LogPieceReader, LogPieceSourceRange, PIECE_BYTES_MAX,
+    write_piece,
 };
 pub use packs::{
-    ChunkPack, ChunkPacker, ChunkUnpacker, FullPack, PACK_BYTES, PackedSnapshotManifest,
+    ChunkPack, ChunkPacker, ChunkUnpacker, CompletedChunkPack, PACK_BYTES, PackedSnapshotManifest,
 };
 pub use read_ahead::ReadAhead;
 pub use retention::{

@@ -23,14 +23,14 @@ pub struct LogChain<P> {
     /// The Aurora volume's number of protection groups at the end of this range of archived log; 1 for other databases.
     pub groups: u32,
     /// The archived log files, grouped by archive folder, oldest first. Never empty.
-    pub runs: Vec<LogFileSeries<P>>,
+    pub runs: Vec<ArchivedLogRun<P>>,
     /// Why this contiguous range of archived log ended; none while it is still being appended to.
     pub ended: Option<String>,
 }
 
 /// A run: the consecutive log files that one archiver wrote into one archive folder, numbered from 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogFileSeries<P> {
+pub struct ArchivedLogRun<P> {
     /// The files' folder in the archive.
     pub folder: String,
     /// The log position at which this folder's files start, exclusive.
@@ -58,7 +58,7 @@ pub struct ArchivedLogFile<P> {
     pub groups: u32,
 }
 
-impl<P> LogFileSeries<P> {
+impl<P> ArchivedLogRun<P> {
     /// The archive object name of the log file with this number.
     #[must_use]
     pub fn file(&self, number: u64) -> String {
@@ -86,8 +86,8 @@ impl<P: Copy + Default> LogChain<P> {
 }
 
 impl<P: Copy> ArchivedLogFile<P> {
-    fn begins(&self) -> LogFileSeries<P> {
-        LogFileSeries {
+    fn begins(&self) -> ArchivedLogRun<P> {
+        ArchivedLogRun {
             folder: self.folder.clone(),
             after: self.after,
             end: self.end,
@@ -178,7 +178,7 @@ pub fn end_chain<P>(chains: &mut [LogChain<P>], why: &str) -> bool {
 pub fn cut_missing<P>(chains: &mut Vec<LogChain<P>>, missing: &BTreeSet<String>) -> bool {
     let was_open = open_chain(chains).is_some();
     chains.retain_mut(|chain| {
-        let is_broken = |run: &LogFileSeries<P>| run.names().any(|name| missing.contains(&name));
+        let is_broken = |run: &ArchivedLogRun<P>| run.names().any(|name| missing.contains(&name));
         if let Some(last) = chain.runs.iter().rposition(is_broken) {
             chain.runs.drain(..=last);
         }

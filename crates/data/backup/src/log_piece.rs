@@ -48,7 +48,7 @@ pub enum LogPieceError {
 
 /// A byte range of one WAL or binlog file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogPieceRange {
+pub struct LogPieceSourceRange {
     /// The WAL or binlog file's name: a relative path that cannot leave its folder.
     pub file: String,
     /// The offset in the log file at which the byte range begins.
@@ -73,7 +73,7 @@ pub struct LogPieceHeader {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_at: Option<u64>,
     /// The byte ranges of WAL or binlog files that this archived file holds, in log order.
-    pub slices: Vec<LogPieceRange>,
+    pub slices: Vec<LogPieceSourceRange>,
 }
 
 /// Writes an archived log file (piece) to `to`, copying the header's byte ranges from the server's log files. Blocks.
@@ -102,7 +102,7 @@ pub fn write_piece(
 }
 
 fn copy_slice(
-    slice: &LogPieceRange,
+    slice: &LogPieceSourceRange,
     path: &Path,
     out: &mut impl Write,
 ) -> Result<(), LogPieceError> {
@@ -219,7 +219,7 @@ mod tests {
     use super::*;
 
     fn header(slices: &[(&str, u64, u64)]) -> LogPieceHeader {
-        let slice = |(file, at, bytes): &(&str, u64, u64)| LogPieceRange {
+        let slice = |(file, at, bytes): &(&str, u64, u64)| LogPieceSourceRange {
             file: (*file).to_owned(),
             at: *at,
             bytes: *bytes,

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use quorate_base::{UnixMillis, daily_window_began};
 
-use crate::log_chain::{LogChain, LogFileSeries, open_chain};
+use crate::log_chain::{ArchivedLogRun, LogChain, open_chain};
 
 /// Backoff after a failed base backup.
 pub const BASE_PAUSE_MS: u64 = 600_000;
@@ -121,7 +121,7 @@ pub struct RestorePlan<P> {
     /// The base backup's identifier.
     pub base: String,
     /// The log to replay. It may start before the base backup.
-    pub runs: Vec<LogFileSeries<P>>,
+    pub runs: Vec<ArchivedLogRun<P>>,
     /// The number of protection groups that the restored Aurora volume needs. See [`LogChain::groups`].
     pub groups: u32,
 }

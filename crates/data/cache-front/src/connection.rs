@@ -12,9 +12,9 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::listener::{CacheProtocol, ProxyState};
 use crate::memcached;
-use crate::request_parser::RedisRequestParser;
+use crate::redis_request_parser::RedisRequestParser;
 use crate::serverless::{
-    ClusterTopology, PeerKind, ServerlessReplyParser, ServerlessRequestFilter,
+    ServerlessClusterTopology, ServerlessPeerKind, ServerlessReplyParser, ServerlessRequestFilter,
 };
 
 /// The first byte of a TLS handshake. No command begins with it.
@@ -51,14 +51,14 @@ pub(crate) async fn carry(mut client: TcpStream, shared: &ProxyState) -> io::Res
 
 /// The state of one client connection to the cache proxy, as the client's commands have changed it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct ConnectionState {
+struct CacheClientState {
     /// Set when this connection first accesses data; from then on, its replies wait until writes are durable. The value is a
     /// counter that rises whenever the server's data may have been replaced, as by a failover.
     gated_since: Option<u64>,
     /// When the connection's login expires.
     ends_at: Option<Instant>,
     /// The kind of peer, such as a client or a replica. Used only for a serverless cache.
-    peer: PeerKind,
+    peer: ServerlessPeerKind,
 }
 
 async fn serve(
@@ -95,7 +95,7 @@ async fn forward(
     mut engine: impl AsyncWrite + Unpin,
     has_tls: bool,
     shared: &ProxyState,
-    standing: &watch::Sender<ConnectionState>,
+    standing: &watch::Sender<CacheClientState>,
 ) -> io::Result<()> {
     let mut requests = RedisRequestParser::default();
     let mut out = Vec::new();
@@ -137,13 +137,13 @@ async fn reply(
     mut client: impl AsyncWrite + Unpin,
     called: Option<&str>,
     shared: &ProxyState,
-    standing: &watch::Sender<ConnectionState>,
+    standing: &watch::Sender<CacheClientState>,
 ) -> io::Result<()> {
     let mut read = Vec::with_capacity(READ_BYTES);
     let mut replies = ServerlessReplyParser::default();
     let mut rewritten = Vec::new();
     while engine.read_buf(&mut read).await? > 0 {
-        let ConnectionState {
+        let CacheClientState {
             gated_since, peer, ..
         } = *standing.borrow();
         if let (Some(gate), Some(era)) = (&shared.gate, gated_since)
@@ -153,10 +153,17 @@ async fn reply(
         }
         let serverless = shared.policy.borrow().serverless.clone();
         let mut bytes = &read;
-        if let Some(cache) = serverless.as_deref().filter(|_| peer != PeerKind::Replica) {
+        if let Some(cache) = serverless
+            .as_deref()
+            .filter(|_| peer != ServerlessPeerKind::Replica)
+        {
             rewritten.clear();
-            let unpaid = replies.take(&read, &mut rewritten, &ClusterTopology { cache, called });
-            if peer == PeerKind::Client {
+            let unpaid = replies.take(
+                &read,
+                &mut rewritten,
+                &ServerlessClusterTopology { cache, called },
+            );
+            if peer == ServerlessPeerKind::Client {
                 shared.meter.charge(unpaid);
             }
             bytes = &rewritten;
@@ -168,7 +175,7 @@ async fn reply(
     client.shutdown().await
 }
 
-async fn login_ends(mut standing: watch::Receiver<ConnectionState>) {
+async fn login_ends(mut standing: watch::Receiver<CacheClientState>) {
     loop {
         let ends_at = standing.borrow_and_update().ends_at;
         tokio::select! {

@@ -27,12 +27,12 @@ const RETRY: Duration = Duration::from_millis(5);
 
 /// A callback with which a cache replica asks its primary whether replicated writes are durable. True means that the server
 /// answered as a primary, so everything that it replicated earlier is durable.
-pub type DurabilityCallback =
+pub type PrimaryDurabilityCheck =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync>;
 
 /// The engine's replication role, with the servers that must confirm writes before replies are released.
 #[derive(Clone, Default)]
-pub enum DurabilityRole {
+pub enum EngineReplicationRole {
     /// The server's replication role is unknown, so replies to clients are held back.
     #[default]
     Unknown,
@@ -53,12 +53,12 @@ pub enum DurabilityRole {
         /// The address of the shard's primary, according to the catalog.
         primary: SocketAddr,
         /// The callback that asks the primary to confirm durability.
-        confirm: DurabilityCallback,
+        confirm: PrimaryDurabilityCheck,
     },
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct ConfirmedRound {
+struct ConfirmedReplicaAckRound {
     /// A counter that rises whenever the server's data may have been replaced, as by a failover. Replies read before that must not
     /// be released.
     era: u64,
@@ -68,14 +68,14 @@ struct ConfirmedRound {
 
 #[derive(Default)]
 pub(crate) struct DurabilityGate {
-    duty: watch::Sender<DurabilityRole>,
+    duty: watch::Sender<EngineReplicationRole>,
     begun: AtomicU64,
     wanted: Notify,
-    progress: watch::Sender<ConfirmedRound>,
+    progress: watch::Sender<ConfirmedReplicaAckRound>,
 }
 
 impl DurabilityGate {
-    pub(crate) fn set_duty(&self, duty: DurabilityRole) {
+    pub(crate) fn set_duty(&self, duty: EngineReplicationRole) {
         self.duty.send_replace(duty);
         // Wake the task that confirms durability, so that it notices a change of replication role before new clients connect.
         self.wanted.notify_one();
@@ -126,7 +126,7 @@ pub(crate) async fn run_confirmations(shared: Arc<ProxyState>) {
 
 struct DurabilityGateDriver<'g> {
     gate: &'g DurabilityGate,
-    duty: watch::Receiver<DurabilityRole>,
+    duty: watch::Receiver<EngineReplicationRole>,
     /// The shard's current epoch, and the replication ID that the engine follows if it is a replica.
     role: (u64, Option<String>),
     /// The replication ID and offset up to which the currently required servers have confirmed all writes.
@@ -165,8 +165,8 @@ impl DurabilityGateDriver<'_> {
         }
         let duty = self.duty.borrow_and_update().clone();
         match duty {
-            DurabilityRole::Unknown => Ok(false),
-            DurabilityRole::Lead {
+            EngineReplicationRole::Unknown => Ok(false),
+            EngineReplicationRole::Lead {
                 epoch,
                 replicas,
                 full_copies,
@@ -190,7 +190,7 @@ impl DurabilityGateDriver<'_> {
                 self.is_busy = !is_quiet;
                 Ok(counts && all_have(target))
             }
-            DurabilityRole::Follow {
+            EngineReplicationRole::Follow {
                 epoch,
                 primary,
                 confirm,

@@ -14,12 +14,12 @@ mod durability_gate;
 mod ecpu_meter;
 mod listener;
 pub mod memcached;
+mod redis_request_parser;
 mod replication_probe;
-mod request_parser;
 mod serverless;
 mod settings;
 
-pub use durability_gate::{DurabilityCallback, DurabilityRole};
+pub use durability_gate::{EngineReplicationRole, PrimaryDurabilityCheck};
 pub use ecpu_meter::{EcpuMeter, EcpuUsage};
 pub use listener::{CacheProtocol, FrontProxy};
 pub use serverless::SETTLE_COMMAND;

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::connection;
-use crate::durability_gate::{DurabilityGate, DurabilityRole};
+use crate::durability_gate::{DurabilityGate, EngineReplicationRole};
 use crate::ecpu_meter::EcpuMeter;
 use crate::settings::FrontSettings;
 
@@ -121,7 +121,7 @@ impl FrontProxy {
     }
 
     /// Sets the engine's replication role, and so the servers whose acknowledgements a durable cache's replies wait for.
-    pub fn set_duty(&self, duty: DurabilityRole) {
+    pub fn set_duty(&self, duty: EngineReplicationRole) {
         if let Some(gate) = &self.shared.gate {
             gate.set_duty(duty);
         }

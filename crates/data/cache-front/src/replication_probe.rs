@@ -7,7 +7,7 @@ use std::path::Path;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
-use crate::request_parser::encode;
+use crate::redis_request_parser::encode;
 
 /// The timeout of one Redis `WAIT` command. The proxy then checks whether durability still depends on the same replicas.
 const WAIT_MS: u32 = 50;

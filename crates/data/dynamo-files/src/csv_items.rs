@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use quorate_dynamo_lang::{AttributeValue, Item, ScalarType};
 
 use crate::csv_records::{CsvRecord, CsvRecordReader};
-use crate::input::{ItemParser, ParsedItem};
+use crate::input::{ItemParseResult, ItemParser};
 
 type TypedCsvColumn = (String, ScalarType);
 
@@ -101,7 +101,7 @@ impl<R: BufRead> CsvItemParser<R> {
 }
 
 impl<R: BufRead> ItemParser for CsvItemParser<R> {
-    fn next(&mut self) -> io::Result<Option<ParsedItem>> {
+    fn next(&mut self) -> io::Result<Option<ItemParseResult>> {
         if self.columns.is_none() {
             self.columns = Some(self.read_columns()?);
         }

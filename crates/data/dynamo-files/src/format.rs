@@ -8,20 +8,20 @@ use crate::{ion, json};
 
 /// A file encoding of DynamoDB items that keeps each attribute's type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ItemEncoding {
+pub enum TypedItemEncoding {
     /// DynamoDB JSON.
     Json,
     /// The text form of Amazon Ion.
     Ion,
 }
 
-impl ItemEncoding {
+impl TypedItemEncoding {
     /// The encoding's name in AWS's API.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            ItemEncoding::Json => "DYNAMODB_JSON",
-            ItemEncoding::Ion => "ION",
+            TypedItemEncoding::Json => "DYNAMODB_JSON",
+            TypedItemEncoding::Ion => "ION",
         }
     }
 
@@ -29,16 +29,16 @@ impl ItemEncoding {
     #[must_use]
     pub fn extension(self) -> &'static str {
         match self {
-            ItemEncoding::Json => "json",
-            ItemEncoding::Ion => "ion",
+            TypedItemEncoding::Json => "json",
+            TypedItemEncoding::Ion => "ion",
         }
     }
 
     /// Appends one line of an export file, with these fields. Their names must need no escaping.
     pub fn write_line(self, members: &[(&str, Item)], out: &mut Vec<u8>) {
         match self {
-            ItemEncoding::Json => json::write_line(members, out),
-            ItemEncoding::Ion => ion::write_line(members, out),
+            TypedItemEncoding::Json => json::write_line(members, out),
+            TypedItemEncoding::Ion => ion::write_line(members, out),
         }
     }
 }
@@ -47,7 +47,7 @@ impl ItemEncoding {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileFormat {
     /// Items with typed attributes, as exports write them.
-    Typed(ItemEncoding),
+    Typed(TypedItemEncoding),
     /// CSV text, with one item in each row.
     Csv {
         /// The column delimiter.

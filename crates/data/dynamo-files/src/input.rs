@@ -8,7 +8,7 @@ use flate2::read::MultiGzDecoder;
 
 use quorate_dynamo_lang::{ITEM_BYTES_MAX, Item, ScalarType, item_bytes};
 
-use crate::format::{Compression, FileFormat, ItemEncoding};
+use crate::format::{Compression, FileFormat, TypedItemEncoding};
 use crate::{csv_items, ion, json};
 
 /// Maximum text size of one item. An item of 400 KB takes less, even with every character escaped.
@@ -20,12 +20,12 @@ const PART_BYTES: u64 = 64 << 10;
 const AHEAD_BYTES: usize = 1 << 10;
 
 /// The line on which an item begins, and the item or its parse error.
-pub(crate) type ParsedItem = (u64, Result<Item, String>);
+pub(crate) type ItemParseResult = (u64, Result<Item, String>);
 
 /// A parser that yields the items of one file format.
 pub(crate) trait ItemParser {
     /// Parses the next item; none at the file's end. After an I/O error nothing more can be read.
-    fn next(&mut self) -> io::Result<Option<ParsedItem>>;
+    fn next(&mut self) -> io::Result<Option<ItemParseResult>>;
 }
 
 /// Iterates over a file's items or their parse errors, each with its first line number. An unreadable file ends with one last
@@ -51,10 +51,10 @@ pub fn read_items(
     });
     let mut failure = begin(&mut text).err();
     let mut items: Option<Box<dyn ItemParser>> = Some(match format {
-        FileFormat::Typed(ItemEncoding::Json) => {
+        FileFormat::Typed(TypedItemEncoding::Json) => {
             Box::new(json::JsonItemParser::new(LookaheadReader::new(text)))
         }
-        FileFormat::Typed(ItemEncoding::Ion) => {
+        FileFormat::Typed(TypedItemEncoding::Ion) => {
             Box::new(ion::IonItemParser::new(LookaheadReader::new(text)))
         }
         FileFormat::Csv { delimiter, header } => Box::new(csv_items::CsvItemParser::new(

@@ -5,9 +5,9 @@ use std::io;
 use serde::Deserialize;
 
 use quorate_dynamo_lang::Item;
-use quorate_dynamo_lang::json::{JsonError, WireItem, write_item};
+use quorate_dynamo_lang::json::{AttributeValueJsonError, WireItem, write_item};
 
-use crate::input::{ItemParser, LookaheadReader, ParsedItem};
+use crate::input::{ItemParseResult, ItemParser, LookaheadReader};
 
 pub(crate) fn write_line(members: &[(&str, Item)], out: &mut Vec<u8>) {
     out.push(b'{');
@@ -80,7 +80,7 @@ impl JsonItemParser {
 }
 
 impl ItemParser for JsonItemParser {
-    fn next(&mut self) -> io::Result<Option<ParsedItem>> {
+    fn next(&mut self) -> io::Result<Option<ItemParseResult>> {
         if self.0.pass_space()?.is_none() {
             return Ok(None);
         }
@@ -89,7 +89,7 @@ impl ItemParser for JsonItemParser {
         Ok(Some((
             line,
             read.map(|line| line.item.0)
-                .map_err(|error| JsonError::from(error).to_string()),
+                .map_err(|error| AttributeValueJsonError::from(error).to_string()),
         )))
     }
 }

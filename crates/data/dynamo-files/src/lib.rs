@@ -12,5 +12,5 @@ mod json;
 #[cfg(test)]
 mod tests;
 
-pub use format::{Compression, FileFormat, ItemEncoding};
+pub use format::{Compression, FileFormat, TypedItemEncoding};
 pub use input::read_items;

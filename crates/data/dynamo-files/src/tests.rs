@@ -13,8 +13,8 @@ const CSV: FileFormat = FileFormat::Csv {
     delimiter: b',',
     header: None,
 };
-const ION: FileFormat = FileFormat::Typed(ItemEncoding::Ion);
-const JSON: FileFormat = FileFormat::Typed(ItemEncoding::Json);
+const ION: FileFormat = FileFormat::Typed(TypedItemEncoding::Ion);
+const JSON: FileFormat = FileFormat::Typed(TypedItemEncoding::Json);
 
 fn read(format: &FileFormat, text: impl Into<Vec<u8>>) -> Vec<(u64, Option<Item>)> {
     let typed = [(String::from("id"), ScalarType::N)];
@@ -185,7 +185,7 @@ proptest! {
     #[test]
     fn what_is_exported_is_imported_and_a_part_of_it_is_not(value in values(), cut: prop::sample::Index) {
         let item = Item::from([(String::from("a"), value)]);
-        for encoding in [ItemEncoding::Json, ItemEncoding::Ion] {
+        for encoding in [TypedItemEncoding::Json, TypedItemEncoding::Ion] {
             let mut line = Vec::new();
             let format = FileFormat::Typed(encoding);
             encoding.write_line(&[("Item", item.clone())], &mut line);

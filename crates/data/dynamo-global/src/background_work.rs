@@ -7,12 +7,12 @@ use futures_util::future::{join_all, try_join_all};
 use tokio::time::sleep;
 
 use quorate_dynamo_store::{
-    GlobalReplicationState, GlobalTableEffect, HybridTime, KeySpan, ReplicationPlan,
+    GlobalReplicationConfig, GlobalReplicationState, GlobalTableEffect, HybridTime, KeySpan,
 };
 
 use crate::clock_slew::slew;
-use crate::partition_leader::{LeaderReplica, ReplicationError, carry_out};
-use crate::send::{ReplicationSender, SendProgress};
+use crate::partition_leader::{PartitionLeaderHandle, ReplicationError, carry_out};
+use crate::send::{ReplicationSender, SendProgressByPeer};
 use crate::strong_consistency::finish;
 
 /// The interval at which a global table's partition checks whether its replication configuration or its leader has changed.
@@ -26,9 +26,9 @@ const ORPHANED_AFTER: Duration = Duration::from_secs(3);
 /// # Errors
 /// When the partition has no quorum, or another leader.
 pub async fn apply_plan(
-    leader: &impl LeaderReplica,
+    leader: &impl PartitionLeaderHandle,
     revision: u64,
-    plan: &ReplicationPlan,
+    plan: &GlobalReplicationConfig,
 ) -> Result<(), ReplicationError> {
     if leader.partition().sharing().lacks(revision, plan) {
         carry_out(leader, GlobalTableEffect::Plan(revision, plan.clone())).await?;
@@ -48,8 +48,8 @@ pub fn has_work(sharing: &GlobalReplicationState) -> bool {
 /// # Errors
 /// When the partition has split or has no quorum. The next call resumes from the partition's state.
 pub async fn replicate_and_purge(
-    leader: &impl LeaderReplica,
-    progress: &SendProgress,
+    leader: &impl PartitionLeaderHandle,
+    progress: &SendProgressByPeer,
 ) -> Result<(), ReplicationError> {
     let began = leader.partition().sharing();
     let is_same = || {
@@ -79,7 +79,7 @@ pub async fn replicate_and_purge(
     }
 }
 
-async fn sweep(leader: &impl LeaderReplica) -> Result<(), ReplicationError> {
+async fn sweep(leader: &impl PartitionLeaderHandle) -> Result<(), ReplicationError> {
     let partition = leader.partition();
     loop {
         let sharing = partition.sharing();
@@ -123,7 +123,7 @@ async fn sweep(leader: &impl LeaderReplica) -> Result<(), ReplicationError> {
 
 /// Completes abandoned Paxos rounds. A region may fail after it acknowledges a write and before it tells its peers, and
 /// eventually consistent reads must still see that write.
-async fn finish_orphans(leader: &impl LeaderReplica) -> Result<(), ReplicationError> {
+async fn finish_orphans(leader: &impl PartitionLeaderHandle) -> Result<(), ReplicationError> {
     let partition = leader.partition();
     let mut before = BTreeSet::new();
     while partition.is_strong() {

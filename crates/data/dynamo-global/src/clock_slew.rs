@@ -10,13 +10,13 @@ use tokio::time::{Instant, sleep};
 
 use quorate_dynamo_store::{GlobalTableEffect, HybridTime};
 
-use crate::partition_leader::{LeaderReplica, ReplicationError, carry_out};
+use crate::partition_leader::{PartitionLeaderHandle, ReplicationError, carry_out};
 
 /// A hybrid clock that is ahead of real time by less than this has ordinary skew, and is not slewed.
 const LEAD_MIN_MS: u64 = 1_000;
 const STEP_EVERY: Duration = Duration::from_millis(250);
 
-pub(crate) async fn slew(leader: &impl LeaderReplica) -> Result<(), ReplicationError> {
+pub(crate) async fn slew(leader: &impl PartitionLeaderHandle) -> Result<(), ReplicationError> {
     let mut slewed_ms = 0;
     let mut stepped = Instant::now();
     loop {

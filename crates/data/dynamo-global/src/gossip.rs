@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 use quorate_dynamo_store::{HybridTime, RegionalReplicaId};
 
 use crate::membership::{RegionalReplicas, ReplicaLifecycle, TableMembership};
+use crate::outbound_progress::OutboundReplicationProgress;
 use crate::partition_leader::ReplicationError;
-use crate::replication_progress::ReplicationProgress;
 
 /// The result of polling another region.
 #[derive(Debug, Clone)]
@@ -16,7 +16,7 @@ pub enum GossipPollResult {
     Absent,
     /// The polled region's list of the global table's replicas, after merging ours. Includes its replication progress if all its
     /// partitions answered.
-    Present(RegionalReplicas, Option<ReplicationProgress>),
+    Present(RegionalReplicas, Option<OutboundReplicationProgress>),
 }
 
 /// The I/O that one region's replica of a global table needs for gossip with the other regions. Two instances may run at once for
@@ -42,7 +42,7 @@ pub trait GossipIo: Sync {
         &self,
         clock: HybridTime,
         horizon: HybridTime,
-    ) -> impl Future<Output = Result<ReplicationProgress, ReplicationError>> + Send;
+    ) -> impl Future<Output = Result<OutboundReplicationProgress, ReplicationError>> + Send;
 
     /// Leaves the global table: makes the local table regional again, or deletes it. Does nothing if the membership differs from
     /// `group`.
@@ -85,7 +85,7 @@ impl GossipState {
         }
         let Some(others) = standings
             .into_iter()
-            .collect::<Option<Vec<ReplicationProgress>>>()
+            .collect::<Option<Vec<OutboundReplicationProgress>>>()
         else {
             return Ok(());
         };
@@ -121,7 +121,7 @@ async fn visit(
     envoy: &impl GossipIo,
     peer: RegionalReplicaId,
     group: &TableMembership,
-) -> Result<Option<ReplicationProgress>, ReplicationError> {
+) -> Result<Option<OutboundReplicationProgress>, ReplicationError> {
     match envoy.visit(peer, group).await? {
         GossipPollResult::Present(members, standing) if members == group.members => {
             return Ok(standing);
@@ -148,8 +148,8 @@ async fn advance(
 
 fn decide_step(
     group: &TableMembership,
-    own: &ReplicationProgress,
-    others: &[ReplicationProgress],
+    own: &OutboundReplicationProgress,
+    others: &[OutboundReplicationProgress],
 ) -> Option<ReplicaLifecycle> {
     match group.here().state {
         ReplicaLifecycle::Creating => others

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use quorate_base::RegionName;
-use quorate_dynamo_store::{LocalWriteMode, RegionalReplicaId, ReplicationPlan};
+use quorate_dynamo_store::{GlobalReplicationConfig, RegionWriteAdmission, RegionalReplicaId};
 
 /// A replica's lifecycle state. It only advances, in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -137,17 +137,17 @@ impl TableMembership {
 
     /// The cross-region replication configuration that this region's partitions follow.
     #[must_use]
-    pub fn plan(&self) -> ReplicationPlan {
+    pub fn plan(&self) -> GlobalReplicationConfig {
         let here = self.here();
         let peers = self.peers();
         let stance = if here.deletes {
-            LocalWriteMode::Closed
+            RegionWriteAdmission::Closed
         } else if here.state > ReplicaLifecycle::Active || peers.is_empty() {
-            LocalWriteMode::Apart
+            RegionWriteAdmission::Apart
         } else {
-            LocalWriteMode::Open
+            RegionWriteAdmission::Open
         };
-        ReplicationPlan {
+        GlobalReplicationConfig {
             own: self.own,
             departed: self.members.len() - peers.len() - 1,
             is_strong: self.is_strong && !peers.is_empty(),

@@ -5,11 +5,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use quorate_dynamo_store::{
-    GlobalTableEffect, ItemKey, Latch, LatchTimeout, Partition, ReadError, RegionalReplicaId,
-    StoreError, WriteError,
+    GlobalTableEffect, HashedItemKey, ItemWriteRejection, Latch, LatchTimeout, Partition,
+    ReadError, RegionalReplicaId, StoreError,
 };
 
-use crate::messages::{ReplicationRequest, Reply};
+use crate::messages::{PeerRegionReply, ReplicationRequest};
 
 /// Why a replication operation failed. Only after `Unknown` may it still have taken effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -52,14 +52,14 @@ impl From<LatchTimeout> for ReplicationError {
 
 impl From<ReadError> for ReplicationError {
     fn from(error: ReadError) -> ReplicationError {
-        WriteError::from(error).into()
+        ItemWriteRejection::from(error).into()
     }
 }
 
-impl From<WriteError> for ReplicationError {
-    fn from(error: WriteError) -> ReplicationError {
+impl From<ItemWriteRejection> for ReplicationError {
+    fn from(error: ItemWriteRejection) -> ReplicationError {
         match error {
-            WriteError::WrongPartition => ReplicationError::Elsewhere,
+            ItemWriteRejection::WrongPartition => ReplicationError::Elsewhere,
             other => ReplicationError::unavailable(other),
         }
     }
@@ -74,7 +74,7 @@ pub struct KeyLatch {
 }
 
 /// A replica that believes it leads its partition. Its state is committed, but may be stale.
-pub trait LeaderReplica: Sync {
+pub trait PartitionLeaderHandle: Sync {
     /// The partition's local state.
     fn partition(&self) -> &Partition;
 
@@ -100,7 +100,7 @@ pub trait LeaderReplica: Sync {
     /// Latches keys, and waits until no write of them is in flight.
     fn hold(
         &self,
-        keys: &[ItemKey],
+        keys: &[HashedItemKey],
     ) -> impl Future<Output = Result<KeyLatch, ReplicationError>> + Send;
 
     /// Commits an entry to the partition's Raft log, and returns whether it was applied. The key latch is held until the outcome is
@@ -116,12 +116,12 @@ pub trait LeaderReplica: Sync {
         &self,
         to: RegionalReplicaId,
         ask: &ReplicationRequest,
-    ) -> impl Future<Output = Result<Reply, ReplicationError>> + Send;
+    ) -> impl Future<Output = Result<PeerRegionReply, ReplicationError>> + Send;
 }
 
 /// Commits an unconditional Raft log entry, which only a change of leader can reject.
 pub(crate) async fn carry_out(
-    leader: &impl LeaderReplica,
+    leader: &impl PartitionLeaderHandle,
     effect: GlobalTableEffect,
 ) -> Result<(), ReplicationError> {
     let is_done = leader.commit(effect, None).await?;
@@ -132,7 +132,7 @@ pub(crate) async fn carry_out(
 
 /// Waits until the predicate `holds` is true of the partition's local state.
 pub(crate) async fn until(
-    leader: &impl LeaderReplica,
+    leader: &impl PartitionLeaderHandle,
     holds: impl Fn(&Partition) -> Result<bool, ReplicationError>,
 ) -> Result<(), ReplicationError> {
     loop {

@@ -10,29 +10,31 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout};
 
-use quorate_dynamo_store::{Ballot, GlobalTableEffect, ItemKey, ItemVersion, LocalWriteMode};
+use quorate_dynamo_store::{
+    Ballot, GlobalTableEffect, HashedItemKey, RegionWriteAdmission, ReplicatedItemVersion,
+};
 
-use crate::messages::{ReplicationRequest, Reply};
-use crate::partition_leader::{LeaderReplica, ReplicationError};
-use crate::write_order::{await_turn, make_item};
+use crate::messages::{PeerRegionReply, ReplicationRequest};
+use crate::partition_leader::{PartitionLeaderHandle, ReplicationError};
+use crate::strong_write_order::{await_turn, make_item};
 
 /// Minimum backoff after a lost Paxos round.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 
 pub(crate) struct PaxosProposer<'a, L> {
     leader: &'a L,
-    key: &'a ItemKey,
+    key: &'a HashedItemKey,
     /// The highest promised Paxos ballot and the latest item version that other regions have reported.
     promised: Ballot,
-    latest: Option<ItemVersion>,
+    latest: Option<ReplicatedItemVersion>,
     round_trip: Duration,
     lost: u32,
     /// Whether a peer region was seen to make a concurrent Paxos proposal.
     met_another: bool,
 }
 
-impl<'a, L: LeaderReplica> PaxosProposer<'a, L> {
-    pub(crate) fn new(leader: &'a L, key: &'a ItemKey) -> Self {
+impl<'a, L: PartitionLeaderHandle> PaxosProposer<'a, L> {
+    pub(crate) fn new(leader: &'a L, key: &'a HashedItemKey) -> Self {
         PaxosProposer {
             leader,
             key,
@@ -51,10 +53,12 @@ impl<'a, L: LeaderReplica> PaxosProposer<'a, L> {
 
     /// Paxos prepare in this region. Returns a new ballot and the version to base the proposal on; none if another ballot
     /// intervened.
-    pub(crate) async fn promise(&self) -> Result<Option<(Ballot, ItemVersion)>, ReplicationError> {
+    pub(crate) async fn promise(
+        &self,
+    ) -> Result<Option<(Ballot, ReplicatedItemVersion)>, ReplicationError> {
         let partition = self.leader.partition();
         let plan = partition.sharing().plan;
-        if !plan.is_strong || plan.stance != LocalWriteMode::Open {
+        if !plan.is_strong || plan.stance != RegionWriteAdmission::Open {
             return Err(ReplicationError::unavailable(
                 "the global table is being dismantled",
             ));
@@ -91,7 +95,7 @@ impl<'a, L: LeaderReplica> PaxosProposer<'a, L> {
     pub(crate) async fn offer(
         &mut self,
         ballot: Ballot,
-        mut version: ItemVersion,
+        mut version: ReplicatedItemVersion,
     ) -> Result<bool, ReplicationError> {
         await_turn(self.leader, &version).await?;
         let leader = self.leader;
@@ -101,7 +105,7 @@ impl<'a, L: LeaderReplica> PaxosProposer<'a, L> {
         let mut replies = ask_all(leader, &ask);
         let first = first_reply(&mut replies).await?;
         self.round_trip = began.elapsed().max(PAUSE_MIN);
-        if matches!(first, Reply::Accepted) && make_item(leader, version).await? {
+        if matches!(first, PeerRegionReply::Accepted) && make_item(leader, version).await? {
             return Ok(true);
         }
         self.learn(first);
@@ -116,8 +120,8 @@ impl<'a, L: LeaderReplica> PaxosProposer<'a, L> {
         Ok(false)
     }
 
-    fn learn(&mut self, reply: Reply) {
-        if let Reply::Outvoted(promised, accepted) = reply {
+    fn learn(&mut self, reply: PeerRegionReply) {
+        if let PeerRegionReply::Outvoted(promised, accepted) = reply {
             self.promised = self.promised.max(promised);
             self.met_another |= promised > accepted.lineage.ballot;
             self.latest = self
@@ -131,9 +135,9 @@ impl<'a, L: LeaderReplica> PaxosProposer<'a, L> {
 }
 
 pub(crate) fn ask_all(
-    leader: &impl LeaderReplica,
+    leader: &impl PartitionLeaderHandle,
     ask: &ReplicationRequest,
-) -> FuturesUnordered<impl Future<Output = Result<Reply, ReplicationError>>> {
+) -> FuturesUnordered<impl Future<Output = Result<PeerRegionReply, ReplicationError>>> {
     leader
         .partition()
         .sharing()
@@ -146,8 +150,8 @@ pub(crate) fn ask_all(
 
 /// The first reply from any peer region.
 pub(crate) async fn first_reply(
-    replies: &mut FuturesUnordered<impl Future<Output = Result<Reply, ReplicationError>>>,
-) -> Result<Reply, ReplicationError> {
+    replies: &mut FuturesUnordered<impl Future<Output = Result<PeerRegionReply, ReplicationError>>>,
+) -> Result<PeerRegionReply, ReplicationError> {
     let mut whys = Vec::new();
     while let Some(reply) = replies.next().await {
         match reply {

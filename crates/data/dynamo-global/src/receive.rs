@@ -6,13 +6,13 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use quorate_dynamo_store::{
-    GlobalTableEffect, ItemKey, ItemVersion, PartitionId, RegionalReplicaId,
+    GlobalTableEffect, HashedItemKey, PartitionId, RegionalReplicaId, ReplicatedItemVersion,
 };
 
-use crate::messages::{ReplicationRequest, Reply};
-use crate::partition_leader::{LeaderReplica, ReplicationError};
-use crate::replication_progress::{ProgressRequest, ReplicationProgress};
-use crate::write_order::{PATIENCE, admit, comes_in_turn};
+use crate::messages::{PeerRegionReply, ReplicationRequest};
+use crate::outbound_progress::{OutboundReplicationProgress, ReplicationSyncParameters};
+use crate::partition_leader::{PartitionLeaderHandle, ReplicationError};
+use crate::strong_write_order::{PATIENCE, admit, comes_in_turn};
 
 /// The interface through which any node of a region reaches the partitions of that region's global table replica.
 pub trait PartitionRouter: Sync {
@@ -25,14 +25,14 @@ pub trait PartitionRouter: Sync {
         position: u64,
         from: RegionalReplicaId,
         ask: ReplicationRequest,
-    ) -> impl Future<Output = Result<Reply, ReplicationError>> + Send;
+    ) -> impl Future<Output = Result<PeerRegionReply, ReplicationError>> + Send;
 
     /// Queries the cross-region replication progress of the partition that owns a hash position, from its leader.
     fn standing_at(
         &self,
         position: u64,
-        word: &ProgressRequest,
-    ) -> impl Future<Output = Result<(ReplicationProgress, u64), ReplicationError>> + Send;
+        word: &ReplicationSyncParameters,
+    ) -> impl Future<Output = Result<(OutboundReplicationProgress, u64), ReplicationError>> + Send;
 }
 
 /// Routes a request to the partitions that own its keys. Partition boundaries differ between regions.
@@ -43,7 +43,7 @@ pub async fn deliver(
     table: &impl PartitionRouter,
     from: RegionalReplicaId,
     ask: ReplicationRequest,
-) -> Result<Reply, ReplicationError> {
+) -> Result<PeerRegionReply, ReplicationError> {
     let versions = match ask {
         ReplicationRequest::Take(versions) => versions,
         ReplicationRequest::Accept(_, ref version) => {
@@ -53,7 +53,7 @@ pub async fn deliver(
             return table.answer_at(span.position(), from, ask).await;
         }
     };
-    let mut shares: BTreeMap<_, Vec<ItemVersion>> = BTreeMap::new();
+    let mut shares: BTreeMap<_, Vec<ReplicatedItemVersion>> = BTreeMap::new();
     for version in versions {
         shares
             .entry(table.partition_at(version.key.position()))
@@ -70,11 +70,11 @@ pub async fn deliver(
     let mut left = Vec::new();
     for reply in join_all(taken).await {
         match reply? {
-            Reply::Left(keys) => left.extend(keys),
+            PeerRegionReply::Left(keys) => left.extend(keys),
             _ => return Err(ReplicationError::unexpected()),
         }
     }
-    Ok(Reply::Left(left))
+    Ok(PeerRegionReply::Left(left))
 }
 
 /// Handles another region's request at one partition's leader.
@@ -82,10 +82,10 @@ pub async fn deliver(
 /// # Errors
 /// When the caller is no peer, or the partition has no quorum.
 pub async fn answer(
-    leader: &impl LeaderReplica,
+    leader: &impl PartitionLeaderHandle,
     from: RegionalReplicaId,
     ask: ReplicationRequest,
-) -> Result<Reply, ReplicationError> {
+) -> Result<PeerRegionReply, ReplicationError> {
     let partition = leader.partition();
     leader.confirm().await?;
     if !partition.sharing().peers.contains_key(&from) {
@@ -94,9 +94,9 @@ pub async fn answer(
         ));
     }
     match ask {
-        ReplicationRequest::Take(versions) => {
-            take_in_order(leader, from, versions).await.map(Reply::Left)
-        }
+        ReplicationRequest::Take(versions) => take_in_order(leader, from, versions)
+            .await
+            .map(PeerRegionReply::Left),
         ReplicationRequest::Accept(base, version) => {
             admit(leader, base, &version).await?;
             let key = version.key.clone();
@@ -104,21 +104,24 @@ pub async fn answer(
                 .commit(GlobalTableEffect::Accept { base, version }, None)
                 .await?
             {
-                return Ok(Reply::Accepted);
+                return Ok(PeerRegionReply::Accepted);
             }
             let register = partition.register(&key)?;
-            Ok(Reply::Outvoted(register.promised, register.accepted))
+            Ok(PeerRegionReply::Outvoted(
+                register.promised,
+                register.accepted,
+            ))
         }
-        ReplicationRequest::Recent(span) => Ok(Reply::Recent(partition.recent(&span)?)),
+        ReplicationRequest::Recent(span) => Ok(PeerRegionReply::Recent(partition.recent(&span)?)),
     }
 }
 
 /// Applies each version once its predecessor is applied. Returns the keys that were not applied.
 async fn take_in_order(
-    leader: &impl LeaderReplica,
+    leader: &impl PartitionLeaderHandle,
     from: RegionalReplicaId,
-    mut versions: Vec<ItemVersion>,
-) -> Result<Vec<ItemKey>, ReplicationError> {
+    mut versions: Vec<ReplicatedItemVersion>,
+) -> Result<Vec<HashedItemKey>, ReplicationError> {
     let deadline = Instant::now() + PATIENCE;
     let mut left = Vec::new();
     let mut ready = Vec::new();
@@ -150,11 +153,11 @@ async fn take_in_order(
 }
 
 async fn take(
-    leader: &impl LeaderReplica,
+    leader: &impl PartitionLeaderHandle,
     from: RegionalReplicaId,
-    versions: &[ItemVersion],
-) -> Result<Vec<ItemKey>, ReplicationError> {
-    let keys: Vec<ItemKey> = versions.iter().map(|version| version.key.clone()).collect();
+    versions: &[ReplicatedItemVersion],
+) -> Result<Vec<HashedItemKey>, ReplicationError> {
+    let keys: Vec<HashedItemKey> = versions.iter().map(|version| version.key.clone()).collect();
     let hold = leader.hold(&keys).await?;
     let (effect, left) = leader
         .partition()

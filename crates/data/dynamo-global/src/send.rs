@@ -12,12 +12,12 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use quorate_base::Backoff;
 use quorate_dynamo_store::{
-    ChangeSequence, GlobalTableEffect, ItemVersion, Partition, RegionalReplicaId,
+    ChangeSequence, GlobalTableEffect, Partition, RegionalReplicaId, ReplicatedItemVersion,
 };
 
-use crate::messages::{ReplicationRequest, Reply};
-use crate::partition_leader::{LeaderReplica, ReplicationError, carry_out, until};
-use crate::write_order::batches;
+use crate::messages::{PeerRegionReply, ReplicationRequest};
+use crate::partition_leader::{PartitionLeaderHandle, ReplicationError, carry_out, until};
+use crate::strong_write_order::batches;
 
 /// The interval at which replication progress to a peer region is checkpointed in the Raft log. A new leader resends from the
 /// checkpoint.
@@ -29,7 +29,7 @@ const SEND_BACKOFF: Backoff = Backoff::from_millis(2, 200);
 
 /// The leader's in-memory replication progress for each peer, which is ahead of the checkpoint in its log.
 #[derive(Default)]
-pub struct SendProgress(Mutex<BTreeMap<RegionalReplicaId, PeerSendStatus>>);
+pub struct SendProgressByPeer(Mutex<BTreeMap<RegionalReplicaId, PeerSendStatus>>);
 
 #[derive(Clone, Default)]
 struct PeerSendStatus {
@@ -67,7 +67,7 @@ impl ReplicationBacklog {
     }
 }
 
-impl SendProgress {
+impl SendProgressByPeer {
     fn of<T>(&self, peer: RegionalReplicaId, with: impl FnOnce(&mut PeerSendStatus) -> T) -> T {
         with(
             self.0
@@ -110,10 +110,10 @@ impl SendProgress {
 pub(crate) struct ReplicationSender<'a, L> {
     pub(crate) leader: &'a L,
     pub(crate) to: RegionalReplicaId,
-    pub(crate) progress: &'a SendProgress,
+    pub(crate) progress: &'a SendProgressByPeer,
 }
 
-impl<L: LeaderReplica> ReplicationSender<'_, L> {
+impl<L: PartitionLeaderHandle> ReplicationSender<'_, L> {
     /// Replicates until the region is no longer a peer.
     pub(crate) async fn run(self) -> Result<(), ReplicationError> {
         self.progress.of(self.to, |sent| sent.trouble = None);
@@ -170,7 +170,7 @@ impl<L: LeaderReplica> ReplicationSender<'_, L> {
     }
 
     /// Sends item versions to a peer region, and retries until it has them all, however long a network partition lasts.
-    async fn send_until_received(&self, versions: Vec<ItemVersion>) {
+    async fn send_until_received(&self, versions: Vec<ReplicatedItemVersion>) {
         let mut ask = ReplicationRequest::Take(versions);
         let mut backoff = SEND_BACKOFF;
         loop {
@@ -178,7 +178,9 @@ impl<L: LeaderReplica> ReplicationSender<'_, L> {
             self.progress.of(self.to, |sent| {
                 sent.trouble = reply.as_ref().err().map(ReplicationError::to_string)
             });
-            if let (Ok(Reply::Left(left)), ReplicationRequest::Take(versions)) = (reply, &mut ask) {
+            if let (Ok(PeerRegionReply::Left(left)), ReplicationRequest::Take(versions)) =
+                (reply, &mut ask)
+            {
                 if left.is_empty() {
                     return;
                 }

@@ -7,11 +7,12 @@ use futures_util::future::try_join_all;
 use tokio::time::{Instant, timeout};
 
 use quorate_dynamo_store::{
-    Ballot, ItemKey, KeySpan, Partition, PaxosLineage, WriteAnswer, WriteError, WriteOp,
+    Ballot, HashedItemKey, ItemWriteRejection, ItemWriteResponse, KeySpan, Partition,
+    VersionPaxosMetadata, WriteOp,
 };
 
-use crate::messages::{ReplicationRequest, Reply};
-use crate::partition_leader::{LeaderReplica, ReplicationError, until};
+use crate::messages::{PeerRegionReply, ReplicationRequest};
+use crate::partition_leader::{PartitionLeaderHandle, ReplicationError, until};
 use crate::proposer::{PaxosProposer, ask_all, first_reply};
 
 /// Timeout for all Paxos rounds of one write. It is shorter than the gateway's timeout.
@@ -24,9 +25,9 @@ const WRITER_GRACE: Duration = Duration::from_millis(20);
 #[derive(Debug)]
 pub enum StrongWriteOutcome {
     /// The write is committed in two regions.
-    Done(Box<WriteAnswer>),
+    Done(Box<ItemWriteResponse>),
     /// The write was evaluated against the item's newest version and rejected, for example because its condition failed.
-    Refused(WriteError),
+    Refused(ItemWriteRejection),
     /// Another region wrote the item at the same time. This write is not made, and never will be.
     Conflict,
 }
@@ -34,18 +35,18 @@ pub enum StrongWriteOutcome {
 /// The Paxos proposals that this region made for one client write, each with the client's response if it is chosen. Another region
 /// may complete any of these proposals, but at most one is chosen.
 #[derive(Default)]
-struct OwnProposals {
-    answers: BTreeMap<Ballot, WriteAnswer>,
+struct ClientWriteProposals {
+    answers: BTreeMap<Ballot, ItemWriteResponse>,
     /// The Paxos ballots of the item version that the last proposal modified.
-    base: PaxosLineage,
+    base: VersionPaxosMetadata,
 }
 
-impl OwnProposals {
+impl ClientWriteProposals {
     /// If one of these Paxos proposals is among the writes that an item version includes (`lineage`), returns that proposal's
     /// response.
     fn within(
         &self,
-        lineage: &PaxosLineage,
+        lineage: &VersionPaxosMetadata,
     ) -> Result<Option<StrongWriteOutcome>, ReplicationError> {
         let first = self.answers.keys().next();
         let Some(own) = first.and_then(|first| {
@@ -64,7 +65,7 @@ impl OwnProposals {
 
     /// Whether Paxos chose a competing write with a higher ballot than all of these proposals. All later versions of the item
     /// derive from that write, so none of these can win.
-    fn are_beaten_by(&self, chosen: &PaxosLineage) -> bool {
+    fn are_beaten_by(&self, chosen: &VersionPaxosMetadata) -> bool {
         self.answers
             .keys()
             .next_back()
@@ -78,11 +79,11 @@ impl OwnProposals {
 /// # Errors
 /// When no second region answers in time, or the partition has another leader.
 pub async fn write(
-    leader: &impl LeaderReplica,
-    key: &ItemKey,
+    leader: &impl PartitionLeaderHandle,
+    key: &HashedItemKey,
     op: &WriteOp,
 ) -> Result<StrongWriteOutcome, ReplicationError> {
-    let mut offers = OwnProposals::default();
+    let mut offers = ClientWriteProposals::default();
     match in_time(write_in_rounds(leader, key, op, &mut offers)).await {
         Err(trouble) if !offers.answers.is_empty() => {
             Err(ReplicationError::Unknown(trouble.to_string()))
@@ -100,10 +101,10 @@ async fn in_time<T>(
 }
 
 async fn write_in_rounds(
-    leader: &impl LeaderReplica,
-    key: &ItemKey,
+    leader: &impl PartitionLeaderHandle,
+    key: &HashedItemKey,
     op: &WriteOp,
-    offers: &mut OwnProposals,
+    offers: &mut ClientWriteProposals,
 ) -> Result<StrongWriteOutcome, ReplicationError> {
     let partition = leader.partition();
     let turn = partition.latch_proposals(key).await?;
@@ -131,7 +132,9 @@ async fn write_in_rounds(
                     }
                     Some(StrongWriteOutcome::Done(Box::new(answer)))
                 }
-                Err(failed @ (WriteError::WrongPartition | WriteError::Store(_))) => {
+                Err(
+                    failed @ (ItemWriteRejection::WrongPartition | ItemWriteRejection::Store(_)),
+                ) => {
                     return Err(failed.into());
                 }
                 Err(refusal) => Some(StrongWriteOutcome::Refused(refusal)),
@@ -157,14 +160,17 @@ async fn write_in_rounds(
 ///
 /// # Errors
 /// As [`write`].
-pub async fn catch_up(leader: &impl LeaderReplica, span: KeySpan) -> Result<(), ReplicationError> {
+pub async fn catch_up(
+    leader: &impl PartitionLeaderHandle,
+    span: KeySpan,
+) -> Result<(), ReplicationError> {
     leader.confirm().await?;
     let mut rest = Some(span.clone());
     let mut grace = WRITER_GRACE;
     while let Some(span) = rest {
         let ask = ReplicationRequest::Recent(span);
         let began = Instant::now();
-        let Reply::Recent(page) = first_reply(&mut ask_all(leader, &ask)).await? else {
+        let PeerRegionReply::Recent(page) = first_reply(&mut ask_all(leader, &ask)).await? else {
             return Err(ReplicationError::unexpected());
         };
         grace = WRITER_GRACE + began.elapsed() * 2;
@@ -181,8 +187,8 @@ pub async fn catch_up(leader: &impl LeaderReplica, span: KeySpan) -> Result<(), 
 }
 
 async fn reach_all(
-    leader: &impl LeaderReplica,
-    ballots: Vec<(ItemKey, Ballot)>,
+    leader: &impl PartitionLeaderHandle,
+    ballots: Vec<(HashedItemKey, Ballot)>,
     grace: Duration,
 ) -> Result<(), ReplicationError> {
     let each = ballots.into_iter().map(|(key, ballot)| async move {
@@ -201,7 +207,7 @@ async fn reach_all(
 
 fn has_reached(
     partition: &Partition,
-    key: &ItemKey,
+    key: &HashedItemKey,
     ballot: Ballot,
 ) -> Result<bool, ReplicationError> {
     Ok(partition.register(key)?.chosen.ballot >= ballot)
@@ -209,8 +215,8 @@ fn has_reached(
 
 /// Completes an item's Paxos round whose proposing region may be gone, by proposing the item's latest version unchanged.
 pub(crate) async fn finish(
-    leader: &impl LeaderReplica,
-    key: &ItemKey,
+    leader: &impl PartitionLeaderHandle,
+    key: &HashedItemKey,
     ballot: Ballot,
 ) -> Result<(), ReplicationError> {
     in_time(async {

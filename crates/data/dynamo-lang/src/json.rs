@@ -1,7 +1,7 @@
 //! Attribute values on the wire: DynamoDB's JSON, `{"S":"x"}`, read and written without a tree in between.
 //!
 //! Owns AWS's error messages for a malformed value. Must not know which request a value belongs to: a request is a serde struct
-//! with [`WireValue`], [`WireItem`] and [`WireValues`] in it, and its error goes through [`JsonError::from`].
+//! with [`WireValue`], [`WireItem`] and [`WireExpressionValues`] in it, and its error goes through [`AttributeValueJsonError::from`].
 
 mod read;
 mod sets;
@@ -24,7 +24,7 @@ const SERIALIZATION: char = '\u{2}';
 
 /// Why JSON could not be parsed as an attribute value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum JsonError {
+pub enum AttributeValueJsonError {
     /// The value's shape is wrong: AWS answers `SerializationException` with these words.
     #[error("{0}")]
     Serialization(String),
@@ -37,18 +37,18 @@ pub enum JsonError {
     Syntax(String),
 }
 
-impl From<serde_json::Error> for JsonError {
+impl From<serde_json::Error> for AttributeValueJsonError {
     /// Extracts AWS's error message from a serde error.
-    fn from(error: serde_json::Error) -> JsonError {
+    fn from(error: serde_json::Error) -> AttributeValueJsonError {
         let text = error.to_string();
         let place = format!(" at line {} column {}", error.line(), error.column());
         let text = text.strip_suffix(&place).unwrap_or(&text);
         if let Some(words) = text.strip_prefix(VALIDATION) {
-            JsonError::Validation(ValidationError::new(words))
+            AttributeValueJsonError::Validation(ValidationError::new(words))
         } else if let Some(words) = text.strip_prefix(SERIALIZATION) {
-            JsonError::Serialization(words.to_owned())
+            AttributeValueJsonError::Serialization(words.to_owned())
         } else {
-            JsonError::Syntax(text.to_owned())
+            AttributeValueJsonError::Syntax(text.to_owned())
         }
     }
 }
@@ -65,7 +65,7 @@ fn serialization<E: de::Error>(words: &str) -> E {
 ///
 /// # Errors
 /// When it is malformed, with AWS's message.
-pub fn read_value(json: &[u8]) -> Result<AttributeValue, JsonError> {
+pub fn read_value(json: &[u8]) -> Result<AttributeValue, AttributeValueJsonError> {
     let WireValue(value) = serde_json::from_slice(json)?;
     Ok(value)
 }
@@ -74,19 +74,19 @@ pub fn read_value(json: &[u8]) -> Result<AttributeValue, JsonError> {
 ///
 /// # Errors
 /// As `read_value`.
-pub fn read_item(json: &[u8]) -> Result<Item, JsonError> {
+pub fn read_item(json: &[u8]) -> Result<Item, AttributeValueJsonError> {
     let WireItem(item) = serde_json::from_slice(json)?;
     Ok(item)
 }
 
 /// Appends the value's JSON to `out`.
 pub fn write_value(value: &AttributeValue, out: &mut Vec<u8>) {
-    serde_json::to_writer(out, &ValueRef(value)).expect("memory takes every value");
+    serde_json::to_writer(out, &AttributeValueAsJson(value)).expect("memory takes every value");
 }
 
 /// Appends the item's JSON to `out`.
 pub fn write_item(item: &Item, out: &mut Vec<u8>) {
-    serde_json::to_writer(out, &ItemRef(item)).expect("memory takes every item");
+    serde_json::to_writer(out, &ItemAsJson(item)).expect("memory takes every item");
 }
 
 /// An attribute value in its JSON form, as a field of a request or an answer.
@@ -99,12 +99,12 @@ pub struct WireItem(pub Item);
 
 /// `ExpressionAttributeValues`: values under placeholders, whose syntax is not validated here.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct WireValues(pub Item);
+pub struct WireExpressionValues(pub Item);
 
 /// A borrowed value that serialises to its JSON form.
 #[derive(Debug, Clone, Copy)]
-pub struct ValueRef<'a>(pub &'a AttributeValue);
+pub struct AttributeValueAsJson<'a>(pub &'a AttributeValue);
 
 /// A borrowed item that serialises to its JSON form.
 #[derive(Debug, Clone, Copy)]
-pub struct ItemRef<'a>(pub &'a Item);
+pub struct ItemAsJson<'a>(pub &'a Item);

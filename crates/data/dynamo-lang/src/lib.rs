@@ -17,8 +17,8 @@ mod value;
 
 pub use error::ValidationError;
 pub use expression::{
-    Condition, ConditionKind, EXPRESSION_BYTES_MAX, KeyCondition, ParsedUpdate, Placeholders,
-    Projection, SortCondition, UpdatedItem, check_scalar_keys,
+    Condition, ConditionParameterKind, EXPRESSION_BYTES_MAX, KeyCondition, ParsedUpdate,
+    Placeholders, Projection, SortKeyCondition, UpdateExpressionResult, check_scalar_keys,
 };
 pub use key::{EncodedKey, HASH_KEY_BYTES_MAX, KeySchema, RANGE_KEY_BYTES_MAX};
 pub use number::{Number, NumberError};

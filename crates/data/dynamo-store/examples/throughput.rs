@@ -9,7 +9,7 @@ use std::time::Instant;
 use quorate_dynamo_lang::json::read_item;
 use quorate_dynamo_lang::{Item, KeySchema, ScalarType};
 use quorate_dynamo_store::{
-    GlobalIndex, HashRange, IndexProjection, Latch, LocalIndex, PartitionId, PartitionKind,
+    GlobalIndex, HashRange, IndexProjection, Latch, LocalIndex, PartitionId, PartitionOwnerKind,
     PartitionSpec, PartitionStore, StoredTableId, WriteOp,
 };
 
@@ -38,7 +38,7 @@ fn plain() -> PartitionSpec {
         local_indexes: Vec::new(),
         global_indexes: Vec::new(),
         ttl_attribute: None,
-        kind: PartitionKind::Base,
+        kind: PartitionOwnerKind::Base,
     }
 }
 

@@ -7,14 +7,14 @@
 use std::io;
 
 use crate::bytes::Bytes;
-use crate::derived_rows::{self, IndexedItemView};
+use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::StoreError;
-use crate::global_table::PaxosLineage;
-use crate::key_layout::{self, RowKind};
+use crate::global_table::VersionPaxosMetadata;
+use crate::key_layout::{self, TableRowKind};
 use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, PartitionEffect, WriteEffect};
-use crate::partition::{Partition, PartitionMetadata};
+use crate::partition::{Partition, PartitionSchemaMetadata};
 use crate::partition_spec::position_of;
-use crate::record::{self, StoredItem};
+use crate::value_encoding::{self, StoredItem};
 use crate::write_batch::StagedWriteBatch;
 
 impl Partition {
@@ -73,7 +73,7 @@ impl StagedWriteBatch<'_> {
                 if self.head.locks > 0 {
                     return Ok(ApplyOutcome::Refused);
                 }
-                let mut described = PartitionMetadata::clone(&self.described);
+                let mut described = PartitionSchemaMetadata::clone(&self.described);
                 let is_ttl_changed = described.spec.ttl_attribute != ttl_attribute;
                 described.spec.global_indexes = global_indexes;
                 described.spec.ttl_attribute = ttl_attribute;
@@ -107,7 +107,7 @@ impl StagedWriteBatch<'_> {
         if !self.head.sharing.takes_writes() {
             return Ok(ApplyOutcome::Refused);
         }
-        self.stamp_own(&write, PaxosLineage::default());
+        self.stamp_own(&write, VersionPaxosMetadata::default());
         self.note_change(&write, None)?;
         self.write(write)?;
         Ok(ApplyOutcome::Applied)
@@ -127,7 +127,7 @@ impl StagedWriteBatch<'_> {
         {
             self.write_derived(&write)?;
         }
-        let row = key_layout::row(table, RowKind::Items, &write.key.0);
+        let row = key_layout::row(table, TableRowKind::Items, &write.key.0);
         match write.image {
             Some(image) => self.put(row, image.0),
             None => self.remove(row),
@@ -154,9 +154,9 @@ impl StagedWriteBatch<'_> {
         // An item collection is identified by the hash part of its items' keys.
         let hash_end = self.hash_end(&write.key.0)?;
         let collection = &write.key.0[..hash_end];
-        let row = key_layout::row(self.spec().table, RowKind::Collections, collection);
+        let row = key_layout::row(self.spec().table, TableRowKind::Collections, collection);
         let before: u64 = match self.get(&row)? {
-            Some(bytes) => record::decode(&bytes, "item collection")?,
+            Some(bytes) => value_encoding::decode(&bytes, "item collection")?,
             None => 0,
         };
         match before.saturating_add_signed(write.collection_delta) {
@@ -179,7 +179,7 @@ impl StagedWriteBatch<'_> {
     /// Writes index rows, outbox entries and the TTL entry of an item.
     fn write_derived(&mut self, write: &WriteEffect) -> Result<(), StoreError> {
         let record = match &write.image {
-            Some(image) => Some(record::decode_record(&image.0)?),
+            Some(image) => Some(value_encoding::decode_record(&image.0)?),
             None => None,
         };
         self.write_local(write, record.as_ref())?;
@@ -212,7 +212,7 @@ impl StagedWriteBatch<'_> {
         let described = std::sync::Arc::clone(&self.described);
         let spec = &described.spec;
         for change in &write.local {
-            let space = RowKind::Local(change.index);
+            let space = TableRowKind::Local(change.index);
             if let Some(gone) = &change.gone {
                 self.remove(key_layout::row(spec.table, space, &gone.0));
             }
@@ -228,7 +228,7 @@ impl StagedWriteBatch<'_> {
             else {
                 return Err(StoreError::Damaged("effect"));
             };
-            let row = IndexedItemView::local(spec, index).row(record);
+            let row = IndexedItemAttributes::local(spec, index).row(record);
             self.put(key_layout::row(spec.table, space, &key), row);
         }
         Ok(())
@@ -241,7 +241,7 @@ impl StagedWriteBatch<'_> {
             return;
         };
         if let Some(row) = derived_rows::global_key(&described.spec, index, &record.item) {
-            let image = IndexedItemView::global(&described.spec, index).row(record);
+            let image = IndexedItemAttributes::global(&described.spec, index).row(record);
             let place = (index.id, record.version, base_position);
             self.send(place, Bytes(row), Some(Bytes(image)));
         }
@@ -277,23 +277,23 @@ impl StagedWriteBatch<'_> {
             return Ok(ApplyOutcome::Refused);
         }
         let table = self.spec().table;
-        let (mut from, to) = key_layout::positions(table, RowKind::Items, self.spec().range);
+        let (mut from, to) = key_layout::positions(table, TableRowKind::Items, self.spec().range);
         if let Some(after) = after {
-            let mut behind = key_layout::row(table, RowKind::Items, &after);
+            let mut behind = key_layout::row(table, TableRowKind::Items, &after);
             behind.push(0);
             from = from.max(behind);
         }
         if from >= to {
             return Ok(ApplyOutcome::Next(None));
         }
-        let prefix = key_layout::space(table, RowKind::Items).len();
+        let prefix = key_layout::space(table, TableRowKind::Items).len();
         let rows = self.range(&from, &to, limit.max(1) as usize)?;
         let full = rows.len() == limit.max(1) as usize;
         let mut last = None;
         for (row, value) in rows {
             let key = row.get(prefix..).unwrap_or_default();
             let position = position_of(key).ok_or(StoreError::Damaged("row key"))?;
-            self.send_item(index, position, &record::decode_record(&value)?);
+            self.send_item(index, position, &value_encoding::decode_record(&value)?);
             last = Some(key.to_vec());
         }
         Ok(ApplyOutcome::Next(last.filter(|_| full)))

@@ -4,26 +4,32 @@ use quorate_dynamo_lang::key_codec::encode_into;
 use quorate_dynamo_lang::{AttributeValue, EncodedKey, Item, KeySchema, value_bytes};
 
 use crate::partition_spec::{GlobalIndex, IndexProjection, LocalIndex, PartitionSpec, row_key};
-use crate::record::{self, StoredItem};
+use crate::value_encoding::{self, StoredItem};
 
 /// The attributes of an item that a secondary index stores: its keys and its projection.
-pub(crate) struct IndexedItemView<'a> {
+pub(crate) struct IndexedItemAttributes<'a> {
     projection: &'a IndexProjection,
     keys: Vec<&'a str>,
 }
 
-impl<'a> IndexedItemView<'a> {
-    pub(crate) fn local(spec: &'a PartitionSpec, index: &'a LocalIndex) -> IndexedItemView<'a> {
+impl<'a> IndexedItemAttributes<'a> {
+    pub(crate) fn local(
+        spec: &'a PartitionSpec,
+        index: &'a LocalIndex,
+    ) -> IndexedItemAttributes<'a> {
         let table = spec.schema.attributes().map(|(name, _)| name);
-        IndexedItemView {
+        IndexedItemAttributes {
             projection: &index.projection,
             keys: table.chain([index.range.0.as_str()]).collect(),
         }
     }
 
-    pub(crate) fn global(spec: &'a PartitionSpec, index: &'a GlobalIndex) -> IndexedItemView<'a> {
+    pub(crate) fn global(
+        spec: &'a PartitionSpec,
+        index: &'a GlobalIndex,
+    ) -> IndexedItemAttributes<'a> {
         let names = |schema: &'a KeySchema| schema.attributes().map(|(name, _)| name);
-        IndexedItemView {
+        IndexedItemAttributes {
             projection: &index.projection,
             keys: names(&spec.schema).chain(names(&index.schema)).collect(),
         }
@@ -58,7 +64,7 @@ impl<'a> IndexedItemView<'a> {
 
     /// The item as the index stores it.
     pub(crate) fn row(&self, of: &StoredItem) -> Vec<u8> {
-        record::encode_record(of.version, self.bytes(&of.item), &self.project(&of.item))
+        value_encoding::encode_record(of.version, self.bytes(&of.item), &self.project(&of.item))
     }
 
     pub(crate) fn project(&self, item: &Item) -> Item {

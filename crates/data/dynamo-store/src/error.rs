@@ -61,7 +61,7 @@ pub enum ReadError {
 
 /// Why a partition rejected an item write when it evaluated it.
 #[derive(Debug, thiserror::Error)]
-pub enum WriteError {
+pub enum ItemWriteRejection {
     /// The condition is false for the current item.
     #[error("the condition does not hold")]
     ConditionFailed {

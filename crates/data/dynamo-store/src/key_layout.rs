@@ -42,7 +42,7 @@ const SHARING: u8 = 6;
 
 /// The kinds of rows that a table has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RowKind {
+pub(crate) enum TableRowKind {
     Items,
     Locks,
     Collections,
@@ -53,36 +53,36 @@ pub(crate) enum RowKind {
     Votes,
 }
 
-impl RowKind {
+impl TableRowKind {
     /// The kinds of rows that every table may have, and whose storage keys begin with the hash of the partition key.
-    pub(crate) const BY_POSITION: [RowKind; 6] = [
-        RowKind::Items,
-        RowKind::Locks,
-        RowKind::Collections,
-        RowKind::Stamps,
-        RowKind::Marks,
-        RowKind::Votes,
+    pub(crate) const BY_POSITION: [TableRowKind; 6] = [
+        TableRowKind::Items,
+        TableRowKind::Locks,
+        TableRowKind::Collections,
+        TableRowKind::Stamps,
+        TableRowKind::Marks,
+        TableRowKind::Votes,
     ];
 
     fn write(self, out: &mut Vec<u8>) {
         match self {
-            RowKind::Items => out.push(0),
-            RowKind::Locks => out.push(1),
-            RowKind::Collections => out.push(2),
-            RowKind::Expiry => out.push(3),
-            RowKind::Local(index) => {
+            TableRowKind::Items => out.push(0),
+            TableRowKind::Locks => out.push(1),
+            TableRowKind::Collections => out.push(2),
+            TableRowKind::Expiry => out.push(3),
+            TableRowKind::Local(index) => {
                 out.push(4);
                 out.extend_from_slice(&index.to_be_bytes());
             }
-            RowKind::Stamps => out.push(5),
-            RowKind::Marks => out.push(6),
-            RowKind::Votes => out.push(7),
+            TableRowKind::Stamps => out.push(5),
+            TableRowKind::Marks => out.push(6),
+            TableRowKind::Votes => out.push(7),
         }
     }
 }
 
 /// The key prefix of a table's rows of one kind.
-pub(crate) fn space(table: StoredTableId, space: RowKind) -> Vec<u8> {
+pub(crate) fn space(table: StoredTableId, space: TableRowKind) -> Vec<u8> {
     let mut out = Vec::with_capacity(64);
     out.push(ROWS);
     out.extend_from_slice(&table.0.to_be_bytes());
@@ -91,7 +91,7 @@ pub(crate) fn space(table: StoredTableId, space: RowKind) -> Vec<u8> {
 }
 
 /// The storage key for `key` among a table's rows of one kind.
-pub(crate) fn row(table: StoredTableId, kind: RowKind, key: &[u8]) -> Vec<u8> {
+pub(crate) fn row(table: StoredTableId, kind: TableRowKind, key: &[u8]) -> Vec<u8> {
     let mut out = space(table, kind);
     out.extend_from_slice(key);
     out
@@ -99,7 +99,7 @@ pub(crate) fn row(table: StoredTableId, kind: RowKind, key: &[u8]) -> Vec<u8> {
 
 /// The key of the TTL index row for the item of `key`.
 pub(crate) fn ttl_row(table: StoredTableId, expiry_s: u64, key: &[u8]) -> Vec<u8> {
-    let mut out = space(table, RowKind::Expiry);
+    let mut out = space(table, TableRowKind::Expiry);
     out.extend_from_slice(&expiry_s.to_be_bytes());
     out.extend_from_slice(key);
     out
@@ -108,7 +108,7 @@ pub(crate) fn ttl_row(table: StoredTableId, expiry_s: u64, key: &[u8]) -> Vec<u8
 /// The storage key bounds of a hash range: inclusive start and exclusive end.
 pub(crate) fn positions(
     table: StoredTableId,
-    kind: RowKind,
+    kind: TableRowKind,
     range: HashRange,
 ) -> (Vec<u8>, Vec<u8>) {
     let from = row(table, kind, &range.first.to_be_bytes());

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::partition_spec::ItemKey;
+use crate::partition_spec::HashedItemKey;
 
 /// The timeout for acquiring the in-memory locks on all of a request's keys.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -65,7 +65,7 @@ impl Drop for Latch {
 }
 
 impl LatchTable {
-    pub(crate) async fn lock(&self, keys: &[ItemKey]) -> Result<Latch, LatchTimeout> {
+    pub(crate) async fn lock(&self, keys: &[HashedItemKey]) -> Result<Latch, LatchTimeout> {
         let mut hashes: Vec<u64> = keys.iter().map(|key| xxh3_64(&key.0)).collect();
         // Lock in sorted order to avoid deadlocks.
         hashes.sort_unstable();
@@ -101,7 +101,7 @@ impl LatchTable {
 
 impl Latch {
     /// Whether the key may be written under this latch.
-    pub(crate) fn covers(&self, key: &ItemKey) -> bool {
+    pub(crate) fn covers(&self, key: &HashedItemKey) -> bool {
         let hash = xxh3_64(&key.0);
         self.entries.iter().any(|entry| entry.hash == hash)
     }
@@ -111,8 +111,8 @@ impl Latch {
 mod tests {
     use super::*;
 
-    fn key(n: u8) -> ItemKey {
-        ItemKey(vec![n])
+    fn key(n: u8) -> HashedItemKey {
+        HashedItemKey(vec![n])
     }
 
     #[tokio::test]

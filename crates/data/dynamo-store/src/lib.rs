@@ -17,7 +17,8 @@ mod changes;
 mod derived_rows;
 mod error;
 mod global_table;
-mod index_batch;
+mod gsi_propagation;
+mod hash_range_rows;
 mod key_layout;
 mod latch;
 mod limits;
@@ -27,16 +28,15 @@ mod partition;
 mod partition_spec;
 mod pipelined_writes;
 mod query;
-mod range_rows;
-mod record;
+mod raft_snapshot;
 mod result_page;
 mod scan;
-mod snapshot;
 mod split;
 mod store;
-mod tombstones;
+mod tombstone_compaction;
 mod transaction;
 mod ttl;
+mod value_encoding;
 mod write;
 mod write_batch;
 mod write_evaluation;
@@ -44,31 +44,34 @@ mod write_evaluation;
 #[cfg(test)]
 mod tests;
 
-pub use bulk_load::{BulkLoadBatch, BulkLoadRows, NewGsiRows, UnsortedGsiRows, UnsortedItems};
-pub use changes::{
-    ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLog, ChangeLogExtent, ChangePage,
-    ChangeSequence, EncodedItem, ItemChange, ShardId, StreamShard,
+pub use bulk_load::{
+    BulkLoadBatch, BulkLoadRows, GsiBackfillPage, UnsortedBulkLoadItems, UnsortedGsiRows,
 };
-pub use error::{ReadError, StoreError, WriteError};
+pub use changes::{
+    ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLogMetadata, ChangeLogSnapshot,
+    ChangePage, ChangeSequence, EncodedItem, ItemChange, ShardId, StreamShard,
+};
+pub use error::{ItemWriteRejection, ReadError, StoreError};
 pub use global_table::{
-    Ballot, GlobalReplicationState, GlobalTableEffect, HybridTime, ItemVersion, KeyPage, KeySpan,
-    LocalWriteMode, PaxosLineage, PaxosRegister, PeerRegionProgress, QueuedWrite,
-    RegionalReplicaId, ReplicationPlan, WriteTimestamp,
+    Ballot, GlobalReplicationConfig, GlobalReplicationState, GlobalTableEffect,
+    GlobalWriteTimestamp, HybridTime, KeyPage, KeySpan, PaxosRegister, PeerRegionSendState,
+    RegionWriteAdmission, RegionalReplicaId, ReplicatedItemVersion, ReplicationQueueEntry,
+    VersionPaxosMetadata,
 };
 pub use latch::{Latch, LatchTimeout};
 pub use limits::StoreLimits;
 pub use log_effect::{ApplyOutcome, GsiOutboxEntry, PartitionEffect};
-pub use net_changes::NetChanges;
-pub use partition::{ItemReadResult, Partition, PartitionStats};
+pub use net_changes::NetItemChangeMap;
+pub use partition::{ItemReadResult, Partition, PartitionSizeStats};
 pub use partition_spec::{
-    GlobalIndex, GsiSenderId, HashRange, IndexProjection, ItemKey, LocalIndex, PartitionId,
-    PartitionKind, PartitionSpec, StoredTableId, TxnId,
+    GlobalIndex, GsiSenderId, HashRange, HashedItemKey, IndexProjection, LocalIndex, PartitionId,
+    PartitionOwnerKind, PartitionSpec, StoredTableId, TxnId,
 };
 pub use pipelined_writes::PipelinedWriteGuard;
-pub use query::QueryPlan;
-pub use result_page::{IndexRef, PageReadOptions, ResultPage};
-pub use scan::ScanPlan;
-pub use split::SplitPlan;
+pub use query::QueryPageRequest;
+pub use result_page::{PageReadOptions, ReadIndexSelector, ResultPage};
+pub use scan::ScanPageRequest;
+pub use split::PartitionSplitPoint;
 pub use store::PartitionStore;
-pub use transaction::{PrepareOutcome, TransactionLock};
-pub use write::{EvaluatedWrite, IndexCapacityUnits, WriteAnswer, WriteOp};
+pub use transaction::{PrepareOutcome, PreparedTransactionLocks};
+pub use write::{EvaluatedWrite, IndexCapacityUnits, ItemWriteResponse, WriteOp};

@@ -11,7 +11,7 @@ use crate::changes::{ChangeConsumerId, ChangeConsumers, ChangeSequence};
 use crate::error::StoreError;
 use crate::global_table::GlobalTableEffect;
 use crate::partition_spec::{GlobalIndex, GsiSenderId, PartitionId, TxnId, position_of};
-use crate::record;
+use crate::value_encoding;
 
 /// One state change of a partition, as its Raft log stores it. Serialize it with [`PartitionEffect::encode`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -142,12 +142,12 @@ pub(crate) struct IndexRowChange {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PrepareEffect {
     pub(crate) txn: TxnId,
-    pub(crate) record: TxnRecord,
+    pub(crate) record: StoredPreparedTransaction,
 }
 
 /// A prepared transaction as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct TxnRecord {
+pub(crate) struct StoredPreparedTransaction {
     pub(crate) at_ms: u64,
     pub(crate) writes: Vec<WriteEffect>,
     /// The keys of the items that the transaction locks, both those that it writes and those that it only checks.
@@ -191,7 +191,7 @@ impl PartitionEffect {
     /// Serializes the effect for the Raft log.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        record::encode(self)
+        value_encoding::encode(self)
     }
 
     /// Reads what `encode` wrote.
@@ -199,7 +199,7 @@ impl PartitionEffect {
     /// # Errors
     /// When it is damaged or of another format.
     pub fn decode(bytes: &[u8]) -> Result<PartitionEffect, StoreError> {
-        record::decode(bytes, "effect")
+        value_encoding::decode(bytes, "effect")
     }
 
     /// Whether this is a TTL deletion.

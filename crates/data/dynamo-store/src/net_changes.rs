@@ -5,29 +5,29 @@ use std::path::Path;
 
 use fjall::KeyspaceCreateOptions;
 use quorate_cipher::Cipher;
-use quorate_journal::encrypted::{Database, Keyspace};
+use quorate_journal::encrypted::{EncryptedDatabase, EncryptedKeyspace};
 
 use crate::changes::ItemChange;
 use crate::error::StoreError;
-use crate::record;
+use crate::value_encoding;
 
 /// An on-disk map from each item's key to the net result of its changes.
-pub struct NetChanges {
-    rows: Keyspace,
-    _db: Database,
+pub struct NetItemChangeMap {
+    rows: EncryptedKeyspace,
+    _db: EncryptedDatabase,
 }
 
-impl NetChanges {
+impl NetItemChangeMap {
     /// Creates an empty set of changes, in a folder that the caller removes afterwards.
     ///
     /// # Errors
     /// When the folder cannot be written.
-    pub fn open(folder: &Path) -> Result<NetChanges, StoreError> {
-        let db = Database::open(folder, &Cipher::ephemeral(), |builder| {
+    pub fn open(folder: &Path) -> Result<NetItemChangeMap, StoreError> {
+        let db = EncryptedDatabase::open(folder, &Cipher::ephemeral(), |builder| {
             builder.manual_journal_persist(true)
         })?;
         let rows = db.keyspace("rows", KeyspaceCreateOptions::default)?;
-        Ok(NetChanges { rows, _db: db })
+        Ok(NetItemChangeMap { rows, _db: db })
     }
 
     /// Adds the next change of an item. The old image of its first change is kept.
@@ -36,9 +36,11 @@ impl NetChanges {
     /// When the disk fails.
     pub fn add(&self, mut change: ItemChange) -> Result<(), StoreError> {
         if let Some(earlier) = self.rows.get(change.row())? {
-            change.old = record::decode::<ItemChange>(&earlier, "change")?.old;
+            change.old = value_encoding::decode::<ItemChange>(&earlier, "change")?.old;
         }
-        Ok(self.rows.insert(change.row(), record::encode(&change))?)
+        Ok(self
+            .rows
+            .insert(change.row(), value_encoding::encode(&change))?)
     }
 
     /// Whether a change of the same item was added.
@@ -53,6 +55,6 @@ impl NetChanges {
     pub fn all(&self) -> impl Iterator<Item = Result<ItemChange, StoreError>> {
         self.rows
             .iter()
-            .map(|row| record::decode(&row.into_inner()?.1, "change"))
+            .map(|row| value_encoding::decode(&row.into_inner()?.1, "change"))
     }
 }

@@ -7,35 +7,35 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 
 use quorate_dynamo_lang::Item;
-use quorate_journal::encrypted::{Database, Keyspace};
+use quorate_journal::encrypted::{EncryptedDatabase, EncryptedKeyspace};
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
-use crate::changes::ChangeLog;
+use crate::changes::ChangeLogMetadata;
 use crate::error::{ReadError, StoreError};
 use crate::global_table::GlobalReplicationState;
-use crate::key_layout::{self, RowKind};
+use crate::key_layout::{self, TableRowKind};
 use crate::latch::{Latch, LatchTable, LatchTimeout};
 use crate::limits::StoreLimits;
-use crate::partition_spec::{GsiSenderId, ItemKey, PartitionId, PartitionSpec, TxnId};
+use crate::partition_spec::{GsiSenderId, HashedItemKey, PartitionId, PartitionSpec, TxnId};
 use crate::pipelined_writes::{PendingItemImages, PipelinedWriteGuard};
-use crate::record;
 use crate::store::OpenPartitions;
-use crate::tombstones::TombstoneStats;
+use crate::tombstone_compaction::TombstoneCompactionStats;
+use crate::value_encoding;
 use crate::write::EvaluatedWrite;
 
 /// The local key-value database that all DynamoDB partitions of a node share.
 #[derive(Clone)]
-pub(crate) struct SharedDatabase {
-    pub(crate) db: Database,
-    pub(crate) rows: Keyspace,
+pub(crate) struct NodeKeyValueDatabase {
+    pub(crate) db: EncryptedDatabase,
+    pub(crate) rows: EncryptedKeyspace,
     pub(crate) limits: StoreLimits,
-    pub(crate) dead: Arc<TombstoneStats>,
+    pub(crate) dead: Arc<TombstoneCompactionStats>,
 }
 
 /// The metadata of a DynamoDB partition that rarely changes, such as its schema and index definitions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PartitionMetadata {
+pub(crate) struct PartitionSchemaMetadata {
     pub(crate) spec: PartitionSpec,
     /// The revision of the index definitions, incremented with each change.
     pub(crate) revision: u32,
@@ -48,7 +48,7 @@ pub(crate) struct PartitionMetadata {
 
 /// Whether the partition's stored state is usable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum PartitionStatus {
+pub(crate) enum PartitionStorageStatus {
     Serving,
     /// A Raft snapshot is being installed, and only some of its rows are stored.
     Loading,
@@ -58,8 +58,8 @@ pub(crate) enum PartitionStatus {
 
 /// Partition metadata that changes with every batch of applied Raft log entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct AppliedMetadata {
-    pub(crate) status: PartitionStatus,
+pub(crate) struct PartitionApplyState {
+    pub(crate) status: PartitionStorageStatus,
     pub(crate) mark: Option<Bytes>,
     pub(crate) items: u64,
     pub(crate) bytes: u64,
@@ -73,15 +73,15 @@ pub(crate) struct AppliedMetadata {
     pub(crate) locks: u64,
     /// The change log's metadata. It is stored in its own row, which exists only once the table has had a stream or a backup.
     #[serde(skip)]
-    pub(crate) log: ChangeLog,
+    pub(crate) log: ChangeLogMetadata,
     /// The partition's cross-region replication state. It has its own row, which exists only for a global table.
     #[serde(skip)]
     pub(crate) sharing: GlobalReplicationState,
 }
 
-impl AppliedMetadata {
-    pub(crate) fn empty(status: PartitionStatus) -> AppliedMetadata {
-        AppliedMetadata {
+impl PartitionApplyState {
+    pub(crate) fn empty(status: PartitionStorageStatus) -> PartitionApplyState {
+        PartitionApplyState {
             status,
             mark: None,
             items: 0,
@@ -90,7 +90,7 @@ impl AppliedMetadata {
             outbox_len: 0,
             outbox_floor: 0,
             locks: 0,
-            log: ChangeLog::default(),
+            log: ChangeLogMetadata::default(),
             sharing: GlobalReplicationState::default(),
         }
     }
@@ -99,8 +99,8 @@ impl AppliedMetadata {
 /// The partition state visible to reads and write evaluation.
 #[derive(Debug)]
 pub(crate) struct VisiblePartitionState {
-    pub(crate) described: Arc<PartitionMetadata>,
-    pub(crate) head: AppliedMetadata,
+    pub(crate) described: Arc<PartitionSchemaMetadata>,
+    pub(crate) head: PartitionApplyState,
 }
 
 impl VisiblePartitionState {
@@ -123,7 +123,7 @@ impl std::fmt::Debug for Partition {
 
 pub(crate) struct PartitionInner {
     pub(crate) id: PartitionId,
-    pub(crate) shared: SharedDatabase,
+    pub(crate) shared: NodeKeyValueDatabase,
     pub(crate) registry: Weak<OpenPartitions>,
     state: RwLock<Arc<VisiblePartitionState>>,
     applying: Mutex<()>,
@@ -135,7 +135,7 @@ pub(crate) struct PartitionInner {
 
 /// The size of a DynamoDB partition: its items, bytes, queued GSI updates and locked keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PartitionStats {
+pub struct PartitionSizeStats {
     /// The number of items or index rows. Approximate after a split, since each half starts from an earlier measurement.
     pub items: u64,
     /// The size of the partition's items or index rows in bytes, by DynamoDB's rules.
@@ -162,10 +162,10 @@ pub struct ItemReadResult {
 impl Partition {
     pub(crate) fn assemble(
         id: PartitionId,
-        shared: &SharedDatabase,
+        shared: &NodeKeyValueDatabase,
         registry: Weak<OpenPartitions>,
-        described: Arc<PartitionMetadata>,
-        head: AppliedMetadata,
+        described: Arc<PartitionSchemaMetadata>,
+        head: PartitionApplyState,
     ) -> Partition {
         Partition {
             inner: Arc::new(PartitionInner {
@@ -212,7 +212,7 @@ impl Partition {
 
     /// Whether the key is currently in the partition's range.
     #[must_use]
-    pub fn holds(&self, key: &ItemKey) -> bool {
+    pub fn holds(&self, key: &HashedItemKey) -> bool {
         self.inner.state().spec().range.contains(key.position())
     }
 
@@ -234,14 +234,14 @@ impl Partition {
     /// Whether a snapshot install is incomplete. The partition has no state until one completes.
     #[must_use]
     pub fn is_loading(&self) -> bool {
-        self.inner.state().head.status == PartitionStatus::Loading
+        self.inner.state().head.status == PartitionStorageStatus::Loading
     }
 
     /// The partition's item count, size, outbox length and lock count.
     #[must_use]
-    pub fn stats(&self) -> PartitionStats {
+    pub fn stats(&self) -> PartitionSizeStats {
         let state = self.inner.state();
-        PartitionStats {
+        PartitionSizeStats {
             items: state.head.items,
             bytes: state.head.bytes,
             outbox: state.head.outbox_len,
@@ -253,7 +253,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the key does not match the schema, with AWS's message for a whole item.
-    pub fn key(&self, item: &Item) -> Result<ItemKey, ReadError> {
+    pub fn key(&self, item: &Item) -> Result<HashedItemKey, ReadError> {
         let state = self.inner.state();
         let spec = state.spec();
         spec.schema.check_item(item)?;
@@ -264,7 +264,7 @@ impl Partition {
     ///
     /// # Errors
     /// When others hold a key for too long.
-    pub async fn latch(&self, keys: &[ItemKey]) -> Result<Latch, LatchTimeout> {
+    pub async fn latch(&self, keys: &[HashedItemKey]) -> Result<Latch, LatchTimeout> {
         self.inner.latches.lock(keys).await
     }
 
@@ -272,7 +272,7 @@ impl Partition {
     ///
     /// # Errors
     /// As `latch`.
-    pub async fn latch_proposals(&self, key: &ItemKey) -> Result<Latch, LatchTimeout> {
+    pub async fn latch_proposals(&self, key: &HashedItemKey) -> Result<Latch, LatchTimeout> {
         self.inner.turns.lock(std::slice::from_ref(key)).await
     }
 
@@ -281,7 +281,7 @@ impl Partition {
     #[must_use]
     pub fn expect(
         &self,
-        key: &ItemKey,
+        key: &HashedItemKey,
         epoch: u64,
         evaluated: &mut EvaluatedWrite,
     ) -> Option<PipelinedWriteGuard> {
@@ -291,7 +291,7 @@ impl Partition {
 
     /// Whether writes of one of the keys are in flight.
     #[must_use]
-    pub fn expects(&self, keys: &[ItemKey]) -> bool {
+    pub fn expects(&self, keys: &[HashedItemKey]) -> bool {
         keys.iter().any(|key| self.inner.images.of(key).is_some())
     }
 
@@ -315,12 +315,14 @@ impl Partition {
         let table = state.spec().table;
         let rows = &inner.shared.rows;
         let db_snapshot = inner.shared.db.snapshot();
-        let stored = db_snapshot.get(rows, key_layout::row(table, RowKind::Items, &key.0));
-        let locked = db_snapshot.get(rows, key_layout::row(table, RowKind::Locks, &key.0));
+        let stored = db_snapshot.get(rows, key_layout::row(table, TableRowKind::Items, &key.0));
+        let locked = db_snapshot.get(rows, key_layout::row(table, TableRowKind::Locks, &key.0));
         let record = inner.found(stored)?;
-        let record = record.map(|bytes| inner.poison_on_error(record::decode_record(&bytes)));
+        let record =
+            record.map(|bytes| inner.poison_on_error(value_encoding::decode_record(&bytes)));
         let locked = inner.found(locked)?;
-        let locked = locked.map(|bytes| inner.poison_on_error(record::decode(&bytes, "lock")));
+        let locked =
+            locked.map(|bytes| inner.poison_on_error(value_encoding::decode(&bytes, "lock")));
         let record = record.transpose()?;
         let locked = locked.transpose()?;
         Ok(ItemReadResult {
@@ -355,7 +357,11 @@ impl PartitionInner {
         Arc::clone(&state)
     }
 
-    pub(crate) fn set_state(&self, described: Arc<PartitionMetadata>, head: AppliedMetadata) {
+    pub(crate) fn set_state(
+        &self,
+        described: Arc<PartitionSchemaMetadata>,
+        head: PartitionApplyState,
+    ) {
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
         *state = Arc::new(VisiblePartitionState { described, head });
     }
@@ -377,8 +383,10 @@ impl PartitionInner {
         self.check_poison()?;
         let state = self.state();
         match state.head.status {
-            PartitionStatus::Serving => Ok(state),
-            PartitionStatus::Loading | PartitionStatus::Removing => Err(StoreError::Loading),
+            PartitionStorageStatus::Serving => Ok(state),
+            PartitionStorageStatus::Loading | PartitionStorageStatus::Removing => {
+                Err(StoreError::Loading)
+            }
         }
     }
 
@@ -406,7 +414,7 @@ impl PartitionInner {
         &self,
         state: &VisiblePartitionState,
         key: &Item,
-    ) -> Result<ItemKey, ReadError> {
+    ) -> Result<HashedItemKey, ReadError> {
         let spec = state.spec();
         let key = spec.item_key(key).ok_or(ReadError::WrongPartition)?;
         if spec.range.contains(key.position()) {
@@ -421,10 +429,10 @@ impl PartitionInner {
         state: &VisiblePartitionState,
         collection: &[u8],
     ) -> Result<u64, StoreError> {
-        let row = key_layout::row(state.spec().table, RowKind::Collections, collection);
+        let row = key_layout::row(state.spec().table, TableRowKind::Collections, collection);
         let Some(bytes) = self.found(self.shared.rows.get(row))? else {
             return Ok(0);
         };
-        self.poison_on_error(record::decode(&bytes, "item collection"))
+        self.poison_on_error(value_encoding::decode(&bytes, "item collection"))
     }
 }

@@ -95,7 +95,7 @@ pub struct GlobalIndex {
 
 /// Whether a partition belongs to a table or to a GSI.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PartitionKind {
+pub enum PartitionOwnerKind {
     /// A table's items.
     Base,
     /// The partition holds the rows of a GSI.
@@ -121,14 +121,14 @@ pub struct PartitionSpec {
     /// The TTL attribute, whose value is in seconds since 1970.
     pub ttl_attribute: Option<String>,
     /// Whether the partition holds a table's items or a GSI's rows.
-    pub kind: PartitionKind,
+    pub kind: PartitionOwnerKind,
 }
 
 /// A row's key within a table: the hash position, then the key's order-preserving bytes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct ItemKey(pub(crate) Vec<u8>);
+pub struct HashedItemKey(pub(crate) Vec<u8>);
 
-impl ItemKey {
+impl HashedItemKey {
     /// The key's position in the hash space.
     #[must_use]
     pub fn position(&self) -> u64 {
@@ -150,10 +150,10 @@ pub(crate) fn position_of(key: &[u8]) -> Option<u64> {
 impl PartitionSpec {
     /// Returns the storage key of an item's row in this partition. None if a key attribute is absent or has the wrong type.
     #[must_use]
-    pub fn item_key(&self, item: &Item) -> Option<ItemKey> {
+    pub fn item_key(&self, item: &Item) -> Option<HashedItemKey> {
         let base = match &self.kind {
-            PartitionKind::Base => None,
-            PartitionKind::IndexOf { base } => Some(base),
+            PartitionOwnerKind::Base => None,
+            PartitionOwnerKind::IndexOf { base } => Some(base),
         };
         row_key(&self.schema, base, item)
     }
@@ -199,7 +199,7 @@ impl PartitionSpec {
     /// The distinct attributes of a row's key: those of the schema, then for a GSI those of the base table.
     pub(crate) fn key_attributes(&self) -> Vec<&str> {
         let mut names: Vec<&str> = self.schema.attributes().map(|(name, _)| name).collect();
-        if let PartitionKind::IndexOf { base } = &self.kind {
+        if let PartitionOwnerKind::IndexOf { base } = &self.kind {
             for (name, _) in base.attributes() {
                 if !names.contains(&name) {
                     names.push(name);
@@ -223,7 +223,7 @@ pub(crate) fn row_key(
     schema: &KeySchema,
     base: Option<&KeySchema>,
     item: &Item,
-) -> Option<ItemKey> {
+) -> Option<HashedItemKey> {
     let key = schema.encode(item)?;
     let mut bytes = Vec::with_capacity(8 + key.hash.len() + key.range.len() + 32);
     bytes.extend_from_slice(&hash_position(&key.hash).to_be_bytes());
@@ -234,5 +234,5 @@ pub(crate) fn row_key(
         bytes.extend_from_slice(&key.hash);
         bytes.extend_from_slice(&key.range);
     }
-    Some(ItemKey(bytes))
+    Some(HashedItemKey(bytes))
 }

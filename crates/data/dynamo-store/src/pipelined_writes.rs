@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::bytes::Bytes;
-use crate::partition_spec::ItemKey;
+use crate::partition_spec::HashedItemKey;
 
 /// The state that an item will have once its newest in-flight write is applied.
 #[derive(Debug, Clone)]
@@ -36,13 +36,13 @@ impl PendingItemImages {
         self.by_key.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn of(&self, key: &ItemKey) -> Option<PendingItemImage> {
+    pub(crate) fn of(&self, key: &HashedItemKey) -> Option<PendingItemImage> {
         self.held().get(&key.0).cloned()
     }
 
     pub(crate) fn expect(
         self: &Arc<Self>,
-        key: &ItemKey,
+        key: &HashedItemKey,
         epoch: u64,
         revision: u32,
         stored: Option<Bytes>,

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use quorate_dynamo_lang::key_codec::{encode_into, encode_prefix, hash_position};
 use quorate_dynamo_lang::{
-    AttributeValue, Item, KeyCondition, ScalarType, SortCondition, ValidationError,
+    AttributeValue, Item, KeyCondition, ScalarType, SortKeyCondition, ValidationError,
 };
 use serde::{Deserialize, Serialize};
 
@@ -12,13 +12,13 @@ use crate::error::ReadError;
 use crate::key_layout;
 use crate::partition::Partition;
 use crate::partition_spec::{PartitionSpec, position_of};
-use crate::result_page::{self, IndexRef, PageReadOptions, ResultPage, ResultPageReader};
+use crate::result_page::{self, PageReadOptions, ReadIndexSelector, ResultPage, ResultPageReader};
 
 /// The parameters for reading one page of a DynamoDB `Query` from a partition.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct QueryPlan {
+pub struct QueryPageRequest {
     /// The table or LSI to read.
-    pub index: IndexRef,
+    pub index: ReadIndexSelector,
     /// The key condition: one hash key, and a range of sort keys.
     pub condition: KeyCondition,
     /// Whether the query returns rows in ascending sort key order.
@@ -34,7 +34,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the plan does not fit the schema, the hash key belongs to another partition, or the store failed.
-    pub fn query(&self, plan: &QueryPlan) -> Result<ResultPage, ReadError> {
+    pub fn query(&self, plan: &QueryPageRequest) -> Result<ResultPage, ReadError> {
         let inner = &self.inner;
         let state = inner.serving()?;
         let spec = state.spec();
@@ -72,7 +72,7 @@ impl Partition {
 impl Partition {
     /// The hash position of a query's partition key; none if the plan does not match the schema.
     #[must_use]
-    pub fn position_of_query(&self, plan: &QueryPlan) -> Option<u64> {
+    pub fn position_of_query(&self, plan: &QueryPageRequest) -> Option<u64> {
         let state = self.inner.state();
         let spec = state.spec();
         let rows = rows_of(spec, plan).ok()?;
@@ -85,7 +85,7 @@ impl Partition {
 }
 
 /// The range of row keys that satisfies the key condition.
-fn rows_of(spec: &PartitionSpec, plan: &QueryPlan) -> Result<Range<Vec<u8>>, ReadError> {
+fn rows_of(spec: &PartitionSpec, plan: &QueryPageRequest) -> Result<Range<Vec<u8>>, ReadError> {
     let space = result_page::space_of(spec, plan.index)?;
     let condition = &plan.condition;
     let mut hash = Vec::new();
@@ -102,8 +102,8 @@ fn rows_of(spec: &PartitionSpec, plan: &QueryPlan) -> Result<Range<Vec<u8>>, Rea
     let mut prefix = key_layout::row(spec.table, space, &position.to_be_bytes());
     prefix.extend_from_slice(&hash);
     let ranges = match plan.index {
-        IndexRef::Table => spec.schema.range.as_slice(),
-        IndexRef::Local(id) => spec
+        ReadIndexSelector::Table => spec.schema.range.as_slice(),
+        ReadIndexSelector::Local(id) => spec
             .local_index(id)
             .map_or(&[][..], |index| std::slice::from_ref(&index.range)),
     };
@@ -124,7 +124,7 @@ fn rows_of(spec: &PartitionSpec, plan: &QueryPlan) -> Result<Range<Vec<u8>>, Rea
 fn sorted(
     prefix: Vec<u8>,
     kind: ScalarType,
-    sort: &SortCondition,
+    sort: &SortKeyCondition,
 ) -> Result<Range<Vec<u8>>, ValidationError> {
     let at = |value: &AttributeValue| {
         let mut row = prefix.clone();
@@ -133,13 +133,13 @@ fn sorted(
     let behind = |value: &AttributeValue| at(value).map(|row| key_layout::after(&row));
     let end = key_layout::after(&prefix);
     Ok(match sort {
-        SortCondition::Eq(value) => at(value)?..behind(value)?,
-        SortCondition::Lt(value) => prefix.clone()..at(value)?,
-        SortCondition::Le(value) => prefix.clone()..behind(value)?,
-        SortCondition::Gt(value) => behind(value)?..end,
-        SortCondition::Ge(value) => at(value)?..end,
-        SortCondition::Between(low, high) => at(low)?..behind(high)?,
-        SortCondition::BeginsWith(value) => {
+        SortKeyCondition::Eq(value) => at(value)?..behind(value)?,
+        SortKeyCondition::Lt(value) => prefix.clone()..at(value)?,
+        SortKeyCondition::Le(value) => prefix.clone()..behind(value)?,
+        SortKeyCondition::Gt(value) => behind(value)?..end,
+        SortKeyCondition::Ge(value) => at(value)?..end,
+        SortKeyCondition::Between(low, high) => at(low)?..behind(high)?,
+        SortKeyCondition::BeginsWith(value) => {
             let start = match value {
                 AttributeValue::S(text) if kind == ScalarType::S => text.as_bytes(),
                 AttributeValue::B(bytes) if kind == ScalarType::B => bytes,

@@ -4,15 +4,15 @@ use std::ops::Range;
 
 use fjall::Slice;
 use quorate_dynamo_lang::{Condition, Item, KeySchema, Projection, ValidationError, key_codec};
-use quorate_journal::encrypted::{EncryptedRow, Snapshot};
+use quorate_journal::encrypted::{DatabaseReadSnapshot, EncryptedRow};
 use serde::{Deserialize, Serialize};
 
 use crate::derived_rows;
 use crate::error::{ReadError, StoreError};
-use crate::key_layout::{self, RowKind};
+use crate::key_layout::{self, TableRowKind};
 use crate::partition::{PartitionInner, VisiblePartitionState};
-use crate::partition_spec::{PartitionKind, PartitionSpec};
-use crate::record::{self, StoredItem};
+use crate::partition_spec::{PartitionOwnerKind, PartitionSpec};
+use crate::value_encoding::{self, StoredItem};
 
 /// Bytes of a read unit.
 const UNIT_BYTES: u64 = 4_096;
@@ -21,7 +21,7 @@ const FIRST_STRETCH: usize = 128;
 
 /// Whether a query or scan reads the partition's own rows or those of an LSI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum IndexRef {
+pub enum ReadIndexSelector {
     /// The partition's own rows: a table's items, or a GSI's rows.
     Table,
     /// The rows of the LSI with this number.
@@ -63,21 +63,26 @@ pub struct ResultPage {
 }
 
 /// The section of the keyspace that holds the table's or the LSI's rows.
-pub(crate) fn space_of(spec: &PartitionSpec, index: IndexRef) -> Result<RowKind, ValidationError> {
+pub(crate) fn space_of(
+    spec: &PartitionSpec,
+    index: ReadIndexSelector,
+) -> Result<TableRowKind, ValidationError> {
     match index {
-        IndexRef::Table => Ok(RowKind::Items),
-        IndexRef::Local(id) if spec.local_index(id).is_some() => Ok(RowKind::Local(id)),
-        IndexRef::Local(_) => Err(ValidationError::new(
+        ReadIndexSelector::Table => Ok(TableRowKind::Items),
+        ReadIndexSelector::Local(id) if spec.local_index(id).is_some() => {
+            Ok(TableRowKind::Local(id))
+        }
+        ReadIndexSelector::Local(_) => Err(ValidationError::new(
             "The table does not have the specified index",
         )),
     }
 }
 
 /// The key schemas whose values, concatenated in this order, form a row's storage key.
-fn schemas(spec: &PartitionSpec, index: IndexRef) -> Vec<KeySchema> {
+fn schemas(spec: &PartitionSpec, index: ReadIndexSelector) -> Vec<KeySchema> {
     let mut schemas = match index {
-        IndexRef::Table => vec![spec.schema.clone()],
-        IndexRef::Local(id) => {
+        ReadIndexSelector::Table => vec![spec.schema.clone()],
+        ReadIndexSelector::Local(id) => {
             let local = spec.local_index(id).map(|local| local.range.clone());
             let indexed = KeySchema {
                 hash: spec.schema.hash.clone(),
@@ -90,7 +95,7 @@ fn schemas(spec: &PartitionSpec, index: IndexRef) -> Vec<KeySchema> {
             vec![indexed, table]
         }
     };
-    if let PartitionKind::IndexOf { base } = &spec.kind {
+    if let PartitionOwnerKind::IndexOf { base } = &spec.kind {
         schemas.push(base.clone());
     }
     schemas
@@ -99,7 +104,7 @@ fn schemas(spec: &PartitionSpec, index: IndexRef) -> Vec<KeySchema> {
 /// Decodes the key attributes from a storage key, which starts with the hash position.
 pub(crate) fn decode_key(
     spec: &PartitionSpec,
-    index: IndexRef,
+    index: ReadIndexSelector,
     key: &[u8],
 ) -> Result<Item, StoreError> {
     decode_parts(&schemas(spec, index), key)
@@ -122,15 +127,15 @@ pub(crate) fn decode_parts(schemas: &[KeySchema], key: &[u8]) -> Result<Item, St
 /// The storage key of the row that an `ExclusiveStartKey` names.
 pub(crate) fn start_row(
     spec: &PartitionSpec,
-    index: IndexRef,
+    index: ReadIndexSelector,
     start: &Item,
 ) -> Result<Vec<u8>, ValidationError> {
     let invalid = || ValidationError::new("The provided starting key is invalid");
     let mut names = spec.key_attributes();
     let key = spec.item_key(start).ok_or_else(invalid)?;
     let key = match index {
-        IndexRef::Table => key.0,
-        IndexRef::Local(id) => {
+        ReadIndexSelector::Table => key.0,
+        ReadIndexSelector::Local(id) => {
             let local = spec.local_index(id).ok_or_else(invalid)?;
             if !names.contains(&local.range.0.as_str()) {
                 names.push(&local.range.0);
@@ -149,8 +154,8 @@ pub(crate) fn start_row(
 pub(crate) struct ResultPageReader<'a> {
     pub(crate) inner: &'a PartitionInner,
     pub(crate) state: &'a VisiblePartitionState,
-    pub(crate) db_snapshot: &'a Snapshot,
-    pub(crate) index: IndexRef,
+    pub(crate) db_snapshot: &'a DatabaseReadSnapshot,
+    pub(crate) index: ReadIndexSelector,
     pub(crate) wanted: &'a PageReadOptions,
 }
 
@@ -212,7 +217,9 @@ impl ResultPageReader<'_> {
         for row in rows {
             let row = row.into_inner().map_err(StoreError::from);
             let (key, value) = self.inner.poison_on_error(row)?;
-            let record = self.inner.poison_on_error(record::decode_record(&value))?;
+            let record = self
+                .inner
+                .poison_on_error(value_encoding::decode_record(&value))?;
             page.bytes += u64::from(record.bytes);
             page.scanned_count += 1;
             self.take(record, page)?;
@@ -227,7 +234,7 @@ impl ResultPageReader<'_> {
 
     fn take(&self, record: StoredItem, page: &mut ResultPage) -> Result<(), StoreError> {
         let mut item = record.item;
-        if self.wanted.whole_items && self.index != IndexRef::Table {
+        if self.wanted.whole_items && self.index != ReadIndexSelector::Table {
             item = self.whole(&item, page)?;
         }
         if let Some(filter) = &self.wanted.filter
@@ -251,14 +258,16 @@ impl ResultPageReader<'_> {
         let key = self
             .inner
             .poison_on_error(key.ok_or(StoreError::Damaged("index row")))?;
-        let row = key_layout::row(spec.table, RowKind::Items, &key.0);
+        let row = key_layout::row(spec.table, TableRowKind::Items, &key.0);
         let found = self
             .inner
             .found(self.db_snapshot.get(&self.inner.shared.rows, row))?;
         let found = self
             .inner
             .poison_on_error(found.ok_or(StoreError::Damaged("index row")))?;
-        let record = self.inner.poison_on_error(record::decode_record(&found))?;
+        let record = self
+            .inner
+            .poison_on_error(value_encoding::decode_record(&found))?;
         page.fetched_units += u64::from(record.bytes).div_ceil(UNIT_BYTES);
         Ok(record.item)
     }

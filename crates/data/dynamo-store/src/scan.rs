@@ -7,13 +7,13 @@ use crate::error::ReadError;
 use crate::key_layout;
 use crate::partition::Partition;
 use crate::partition_spec::HashRange;
-use crate::result_page::{self, IndexRef, PageReadOptions, ResultPage, ResultPageReader};
+use crate::result_page::{self, PageReadOptions, ReadIndexSelector, ResultPage, ResultPageReader};
 
 /// A scan of one page.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct ScanPlan {
+pub struct ScanPageRequest {
     /// The table or LSI to read.
-    pub index: IndexRef,
+    pub index: ReadIndexSelector,
     /// The hash range to scan, intersected with this partition's range.
     pub range: HashRange,
     /// The exclusive start key: the previous page's `last`. It may lie before the range.
@@ -28,7 +28,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the start key does not fit the schema, or the store failed.
-    pub fn scan(&self, plan: &ScanPlan) -> Result<ResultPage, ReadError> {
+    pub fn scan(&self, plan: &ScanPageRequest) -> Result<ResultPage, ReadError> {
         let inner = &self.inner;
         let state = inner.serving()?;
         let spec = state.spec();

@@ -7,17 +7,19 @@ use quorate_journal::encrypted::EncryptedRow;
 
 use crate::bytes::Bytes;
 use crate::error::StoreError;
-use crate::key_layout::{self, RowKind};
-use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, TxnRecord};
-use crate::partition::{AppliedMetadata, Partition, PartitionMetadata, PartitionStatus};
+use crate::key_layout::{self, TableRowKind};
+use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, StoredPreparedTransaction};
+use crate::partition::{
+    Partition, PartitionApplyState, PartitionSchemaMetadata, PartitionStorageStatus,
+};
 use crate::partition_spec::{GsiSenderId, HashRange, PartitionId, position_of};
-use crate::record;
 use crate::transaction::txn_of;
+use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;
 
 /// The point at which to split a partition into halves of about the same size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SplitPlan {
+pub struct PartitionSplitPoint {
     /// The first hash position of the split's new (upper) partition.
     pub at: u64,
     /// The item count of the split's new (upper) partition.
@@ -32,17 +34,17 @@ impl Partition {
     ///
     /// # Errors
     /// When the store failed.
-    pub fn plan_split(&self) -> Result<Option<SplitPlan>, StoreError> {
+    pub fn plan_split(&self) -> Result<Option<PartitionSplitPoint>, StoreError> {
         let state = self.inner.serving()?;
         let spec = state.spec();
         let db_snapshot = self.inner.shared.db.snapshot();
-        let (from, to) = key_layout::positions(spec.table, RowKind::Items, spec.range);
-        let prefix = key_layout::space(spec.table, RowKind::Items).len();
+        let (from, to) = key_layout::positions(spec.table, TableRowKind::Items, spec.range);
+        let prefix = key_layout::space(spec.table, TableRowKind::Items).len();
         let rows = || db_snapshot.range(&self.inner.shared.rows, from.clone()..to.clone());
         let read = |row: EncryptedRow<'_>| -> Result<(u64, u64), StoreError> {
             let (key, value) = row.into_inner()?;
             let position = position_of(key.get(prefix..).unwrap_or_default());
-            let record = record::decode_record(&value)?;
+            let record = value_encoding::decode_record(&value)?;
             let position = position.ok_or(StoreError::Damaged("row key"))?;
             Ok((position, u64::from(record.bytes)))
         };
@@ -57,7 +59,7 @@ impl Partition {
         for (left_items, row) in (0_u64..).zip(rows()) {
             let (position, item_bytes) = self.inner.poison_on_error(read(row))?;
             if left_bytes * 2 >= bytes && last.is_some_and(|last| last < position) {
-                return Ok(Some(SplitPlan {
+                return Ok(Some(PartitionSplitPoint {
                     at: position,
                     right_items: items - left_items,
                     right_bytes: bytes - left_bytes,
@@ -75,7 +77,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the store failed.
-    pub fn measure_split(&self, at: u64) -> Result<SplitPlan, StoreError> {
+    pub fn measure_split(&self, at: u64) -> Result<PartitionSplitPoint, StoreError> {
         let state = self.inner.serving()?;
         let spec = state.spec();
         let db_snapshot = self.inner.shared.db.snapshot();
@@ -83,16 +85,18 @@ impl Partition {
             first: at,
             last: spec.range.last,
         };
-        let (from, to) = key_layout::positions(spec.table, RowKind::Items, upper);
+        let (from, to) = key_layout::positions(spec.table, TableRowKind::Items, upper);
         let mut right_items = 0_u64;
         let mut right_bytes = 0_u64;
         for row in db_snapshot.range(&self.inner.shared.rows, from..to) {
             let (_, value) = row.into_inner()?;
-            let record = self.inner.poison_on_error(record::decode_record(&value))?;
+            let record = self
+                .inner
+                .poison_on_error(value_encoding::decode_record(&value))?;
             right_items += 1;
             right_bytes += u64::from(record.bytes);
         }
-        Ok(SplitPlan {
+        Ok(PartitionSplitPoint {
             at,
             right_items,
             right_bytes,
@@ -116,7 +120,7 @@ impl StagedWriteBatch<'_> {
             // The split's new partition exists already. Ids are never reused, so this store disagrees with the Raft log.
             return Err(StoreError::Exists);
         }
-        let mut left = PartitionMetadata::clone(&self.described);
+        let mut left = PartitionSchemaMetadata::clone(&self.described);
         left.generation += 1;
         left.spec.range.last = at - 1;
         let mut born = left.clone();
@@ -128,7 +132,7 @@ impl StagedWriteBatch<'_> {
             partition: self.inner.id,
             generation: left.generation,
         });
-        let mut head = AppliedMetadata::empty(PartitionStatus::Serving);
+        let mut head = PartitionApplyState::empty(PartitionStorageStatus::Serving);
         head.outbox_next = self.head.outbox_next;
         head.items = right_items.min(self.head.items);
         head.bytes = right_bytes.min(self.head.bytes);
@@ -152,10 +156,10 @@ impl StagedWriteBatch<'_> {
         &mut self,
         at: u64,
         right: PartitionId,
-        head: &mut AppliedMetadata,
+        head: &mut PartitionApplyState,
     ) -> Result<(), StoreError> {
         for (row, value) in self.prefix(&key_layout::outbox(self.inner.id))? {
-            let entry: GsiOutboxEntry = record::decode(&value, "outbox entry")?;
+            let entry: GsiOutboxEntry = value_encoding::decode(&value, "outbox entry")?;
             if entry.base_position >= at {
                 self.remove(row);
                 self.head.outbox_len = self.head.outbox_len.saturating_sub(1);
@@ -170,12 +174,13 @@ impl StagedWriteBatch<'_> {
         &mut self,
         at: u64,
         right: PartitionId,
-        head: &mut AppliedMetadata,
+        head: &mut PartitionApplyState,
     ) -> Result<(), StoreError> {
         let upper = |key: &Bytes| position_of(&key.0).is_some_and(|position| position >= at);
         for (row, value) in self.prefix(&key_layout::transactions(self.inner.id))? {
             let txn = txn_of(&row)?;
-            let mut lower: TxnRecord = record::decode(&value, "transaction")?;
+            let mut lower: StoredPreparedTransaction =
+                value_encoding::decode(&value, "transaction")?;
             let mut moved = lower.clone();
             lower.keys.retain(|key| !upper(key));
             lower.writes.retain(|write| !upper(&write.key));

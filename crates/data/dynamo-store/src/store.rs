@@ -12,19 +12,20 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use fjall::KeyspaceCreateOptions;
 
 use quorate_cipher::Cipher;
-use quorate_journal::encrypted::Database;
+use quorate_journal::encrypted::EncryptedDatabase;
 
-use crate::changes::ChangeLog;
+use crate::changes::ChangeLogMetadata;
 use crate::error::StoreError;
 use crate::global_table::GlobalReplicationState;
+use crate::hash_range_rows;
 use crate::key_layout;
 use crate::limits::StoreLimits;
 use crate::partition::{
-    AppliedMetadata, Partition, PartitionMetadata, PartitionStatus, SharedDatabase,
+    NodeKeyValueDatabase, Partition, PartitionApplyState, PartitionSchemaMetadata,
+    PartitionStorageStatus,
 };
 use crate::partition_spec::{PartitionId, PartitionSpec};
-use crate::range_rows;
-use crate::record;
+use crate::value_encoding;
 
 /// The DynamoDB partitions that are open in this node's store, by id.
 #[derive(Default)]
@@ -44,10 +45,10 @@ impl OpenPartitions {
     /// Registers a partition as open in this node's store, and returns it. A partition that is already open is returned unchanged.
     pub(crate) fn add(
         self: &Arc<OpenPartitions>,
-        shared: &SharedDatabase,
+        shared: &NodeKeyValueDatabase,
         id: PartitionId,
-        described: PartitionMetadata,
-        head: AppliedMetadata,
+        described: PartitionSchemaMetadata,
+        head: PartitionApplyState,
     ) -> Partition {
         let registry = Arc::downgrade(self);
         let open = || Partition::assemble(id, shared, registry, Arc::new(described), head);
@@ -58,7 +59,7 @@ impl OpenPartitions {
 /// The store of one node. Cheap to clone.
 #[derive(Clone)]
 pub struct PartitionStore {
-    pub(crate) shared: SharedDatabase,
+    pub(crate) shared: NodeKeyValueDatabase,
     pub(crate) registry: Arc<OpenPartitions>,
 }
 
@@ -87,12 +88,12 @@ impl PartitionStore {
         limits: StoreLimits,
     ) -> Result<PartitionStore, StoreError> {
         // Journal writes wait in memory for a flush: the Raft log replays whatever a crash loses.
-        let db = Database::open(folder, cipher, |builder| {
+        let db = EncryptedDatabase::open(folder, cipher, |builder| {
             builder.manual_journal_persist(true)
         })?;
         let rows = db.keyspace("rows", KeyspaceCreateOptions::default)?;
         let store = PartitionStore {
-            shared: SharedDatabase {
+            shared: NodeKeyValueDatabase {
                 db,
                 rows,
                 limits,
@@ -113,12 +114,12 @@ impl PartitionStore {
             let read = |row: Vec<u8>| self.shared.rows.get(row);
             let spec = read(key_layout::spec_row(id))?.ok_or(StoreError::Damaged("partition"))?;
             let head = read(key_layout::head_row(id))?.ok_or(StoreError::Damaged("head"))?;
-            let described: PartitionMetadata = record::decode(&spec, "partition")?;
-            let mut head: AppliedMetadata = record::decode(&head, "head")?;
-            head.log = ChangeLog::load(&self.shared, id)?;
+            let described: PartitionSchemaMetadata = value_encoding::decode(&spec, "partition")?;
+            let mut head: PartitionApplyState = value_encoding::decode(&head, "head")?;
+            head.log = ChangeLogMetadata::load(&self.shared, id)?;
             head.sharing = GlobalReplicationState::load(&self.shared, id)?;
-            if head.status == PartitionStatus::Removing {
-                range_rows::remove_partition(&self.shared, id, &described.spec)?;
+            if head.status == PartitionStorageStatus::Removing {
+                hash_range_rows::remove_partition(&self.shared, id, &described.spec)?;
                 continue;
             }
             self.registry.add(&self.shared, id, described, head);
@@ -139,14 +140,14 @@ impl PartitionStore {
     /// # Errors
     /// When a partition with this id exists, or one of the same table overlaps the range.
     pub fn create(&self, id: PartitionId, spec: PartitionSpec) -> Result<Partition, StoreError> {
-        self.create_as(id, spec, PartitionStatus::Serving)
+        self.create_as(id, spec, PartitionStorageStatus::Serving)
     }
 
     pub(crate) fn create_as(
         &self,
         id: PartitionId,
         spec: PartitionSpec,
-        status: PartitionStatus,
+        status: PartitionStorageStatus,
     ) -> Result<Partition, StoreError> {
         let creating = &self.registry.creating;
         let _one = creating.lock().unwrap_or_else(PoisonError::into_inner);
@@ -164,18 +165,26 @@ impl PartitionStore {
             }
         }
         // Rows that an older replica left behind must not reappear.
-        range_rows::remove_range(&self.shared, &spec, spec.range)?;
-        let described = PartitionMetadata {
+        hash_range_rows::remove_range(&self.shared, &spec, spec.range)?;
+        let described = PartitionSchemaMetadata {
             spec,
             revision: 0,
             generation: 0,
             fences: Vec::new(),
         };
-        let head = AppliedMetadata::empty(status);
+        let head = PartitionApplyState::empty(status);
         let mut batch = self.shared.db.batch();
         let rows = &self.shared.rows;
-        batch.insert(rows, key_layout::spec_row(id), record::encode(&described));
-        batch.insert(rows, key_layout::head_row(id), record::encode(&head));
+        batch.insert(
+            rows,
+            key_layout::spec_row(id),
+            value_encoding::encode(&described),
+        );
+        batch.insert(
+            rows,
+            key_layout::head_row(id),
+            value_encoding::encode(&head),
+        );
         batch.commit()?;
         Ok(self.registry.add(&self.shared, id, described, head))
     }
@@ -191,11 +200,13 @@ impl PartitionStore {
         let inner = &partition.inner;
         let _one = inner.applying();
         let state = inner.state();
-        let head = AppliedMetadata::empty(PartitionStatus::Removing);
+        let head = PartitionApplyState::empty(PartitionStorageStatus::Removing);
         inner.set_state(Arc::clone(&state.described), head.clone());
         let row = key_layout::head_row(id);
-        self.shared.rows.insert(row, record::encode(&head))?;
-        range_rows::remove_partition(&self.shared, id, state.spec())
+        self.shared
+            .rows
+            .insert(row, value_encoding::encode(&head))?;
+        hash_range_rows::remove_partition(&self.shared, id, state.spec())
     }
 
     /// Syncs all that is applied to disk. Blocks; the log may be purged up to the applied positions from before the call.

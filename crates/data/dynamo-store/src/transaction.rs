@@ -5,17 +5,17 @@
 //! Invariant: while a transaction is prepared its items do not change, so what was evaluated stays true.
 
 use crate::bytes::Bytes;
-use crate::error::{StoreError, WriteError};
-use crate::global_table::PaxosLineage;
-use crate::key_layout::{self, RowKind};
+use crate::error::{ItemWriteRejection, StoreError};
+use crate::global_table::VersionPaxosMetadata;
+use crate::key_layout::{self, TableRowKind};
 use crate::latch::Latch;
-use crate::log_effect::{ApplyOutcome, PartitionEffect, PrepareEffect, TxnRecord};
+use crate::log_effect::{ApplyOutcome, PartitionEffect, PrepareEffect, StoredPreparedTransaction};
 use crate::partition::Partition;
 use crate::partition_spec::{TxnId, position_of};
-use crate::record;
-use crate::write::{WriteAnswer, WriteOp};
+use crate::value_encoding;
+use crate::write::{ItemWriteResponse, WriteOp};
 use crate::write_batch::StagedWriteBatch;
-use crate::write_evaluation::{BaseItemImage, ItemWriteOutcome, WriteEvalContext};
+use crate::write_evaluation::{ItemEvaluationResult, WriteEvalContext, WriteEvaluationBasis};
 
 /// The result of evaluating a transaction's operations on one partition, in the prepare phase of two-phase commit.
 #[derive(Debug)]
@@ -24,12 +24,12 @@ pub struct PrepareOutcome {
     /// locks then hold.
     pub effect: Vec<u8>,
     /// The answer of each operation, once the transaction is committed.
-    pub answers: Vec<WriteAnswer>,
+    pub answers: Vec<ItemWriteResponse>,
 }
 
 /// A transaction that is prepared on this partition, and holds locks on its items until it commits or aborts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TransactionLock {
+pub struct PreparedTransactionLocks {
     /// The transaction's id.
     pub txn: TxnId,
     /// When the transaction was prepared on this partition, in Unix milliseconds.
@@ -50,27 +50,27 @@ impl Partition {
         txn: TxnId,
         ops: &[WriteOp],
         latch: &Latch,
-    ) -> Result<PrepareOutcome, Vec<Option<WriteError>>> {
+    ) -> Result<PrepareOutcome, Vec<Option<ItemWriteRejection>>> {
         let state = self.inner.serving();
-        let state = state.map_err(|error| vec![Some(WriteError::Store(error))])?;
+        let state = state.map_err(|error| vec![Some(ItemWriteRejection::Store(error))])?;
         let evaluation = WriteEvalContext {
             inner: &self.inner,
             state: &state,
             now_ms,
             own: Some(txn),
-            basis: BaseItemImage::Stored,
+            basis: WriteEvaluationBasis::Stored,
         };
         let results: Vec<_> = ops.iter().map(|op| evaluation.run(op, latch)).collect();
         if results.iter().any(Result::is_err) {
             return Err(results.into_iter().map(Result::err).collect());
         }
-        let mut record = TxnRecord {
+        let mut record = StoredPreparedTransaction {
             at_ms: now_ms,
             writes: Vec::with_capacity(ops.len()),
             keys: Vec::with_capacity(ops.len()),
         };
         let mut answers = Vec::with_capacity(ops.len());
-        for ItemWriteOutcome { key, write, answer } in results.into_iter().flatten() {
+        for ItemEvaluationResult { key, write, answer } in results.into_iter().flatten() {
             record.keys.push(Bytes(key.0));
             record.writes.extend(write);
             answers.push(answer);
@@ -83,7 +83,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the store failed.
-    pub fn locks(&self, before_ms: u64) -> Result<Vec<TransactionLock>, StoreError> {
+    pub fn locks(&self, before_ms: u64) -> Result<Vec<PreparedTransactionLocks>, StoreError> {
         self.inner.serving()?;
         let prefix = key_layout::transactions(self.inner.id);
         let mut locks = Vec::new();
@@ -91,11 +91,11 @@ impl Partition {
             let (key, value) = self
                 .inner
                 .poison_on_error(row.into_inner().map_err(StoreError::from))?;
-            let record: TxnRecord = self
+            let record: StoredPreparedTransaction = self
                 .inner
-                .poison_on_error(record::decode(&value, "transaction"))?;
+                .poison_on_error(value_encoding::decode(&value, "transaction"))?;
             if record.at_ms < before_ms {
-                locks.push(TransactionLock {
+                locks.push(PreparedTransactionLocks {
                     txn: self.inner.poison_on_error(txn_of(&key))?,
                     at_ms: record.at_ms,
                     keys: record.keys.len(),
@@ -114,7 +114,7 @@ pub(crate) fn txn_of(row: &[u8]) -> Result<TxnId, StoreError> {
 
 impl StagedWriteBatch<'_> {
     fn lock_row(&self, key: &Bytes) -> Vec<u8> {
-        key_layout::row(self.spec().table, RowKind::Locks, &key.0)
+        key_layout::row(self.spec().table, TableRowKind::Locks, &key.0)
     }
 
     pub(crate) fn apply_prepare(
@@ -160,7 +160,7 @@ impl StagedWriteBatch<'_> {
             return Ok(ApplyOutcome::Ignored);
         };
         for write in record.writes {
-            self.stamp_own(&write, PaxosLineage::default());
+            self.stamp_own(&write, VersionPaxosMetadata::default());
             self.note_change(&write, stamp_ms)?;
             self.write(write)?;
         }
@@ -175,12 +175,12 @@ impl StagedWriteBatch<'_> {
     }
 
     /// Releases a transaction's locks, and returns its prepared writes.
-    fn unlock(&mut self, txn: TxnId) -> Result<Option<TxnRecord>, StoreError> {
+    fn unlock(&mut self, txn: TxnId) -> Result<Option<StoredPreparedTransaction>, StoreError> {
         let row = key_layout::transaction_row(self.inner.id, txn);
         let Some(bytes) = self.get(&row)? else {
             return Ok(None);
         };
-        let record: TxnRecord = record::decode(&bytes, "transaction")?;
+        let record: StoredPreparedTransaction = value_encoding::decode(&bytes, "transaction")?;
         for key in &record.keys {
             self.remove(self.lock_row(key));
         }

@@ -4,11 +4,11 @@ use quorate_dynamo_lang::Item;
 
 use crate::derived_rows;
 use crate::error::StoreError;
-use crate::key_layout::{self, RowKind};
+use crate::key_layout::{self, TableRowKind};
 use crate::partition::Partition;
 use crate::partition_spec::position_of;
-use crate::record;
-use crate::result_page::{IndexRef, decode_key};
+use crate::result_page::{ReadIndexSelector, decode_key};
+use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;
 
 /// A TTL further in the past counts as a mistake, and the item is kept. AWS: "Time to Live", five years.
@@ -39,7 +39,7 @@ impl Partition {
                 .poison_on_error(row.key().map_err(StoreError::from))?;
             let key = row.get(key_start..).unwrap_or_default();
             if position_of(key).is_some_and(|position| spec.range.contains(position)) {
-                let key = decode_key(spec, IndexRef::Table, key);
+                let key = decode_key(spec, ReadIndexSelector::Table, key);
                 keys.push(self.inner.poison_on_error(key)?);
             }
         }
@@ -52,7 +52,7 @@ impl StagedWriteBatch<'_> {
     pub(crate) fn index_ttl(&mut self) -> Result<(), StoreError> {
         let table = self.spec().table;
         let range = self.spec().range;
-        let prefix = key_layout::space(table, RowKind::Expiry);
+        let prefix = key_layout::space(table, TableRowKind::Expiry);
         for (row, _) in self.prefix(&prefix)? {
             let position = position_of(row.get(prefix.len() + 8..).unwrap_or_default());
             if position.is_some_and(|position| range.contains(position)) {
@@ -62,10 +62,10 @@ impl StagedWriteBatch<'_> {
         if self.spec().ttl_attribute.is_none() {
             return Ok(());
         }
-        let (from, to) = key_layout::positions(table, RowKind::Items, range);
-        let start = key_layout::space(table, RowKind::Items).len();
+        let (from, to) = key_layout::positions(table, TableRowKind::Items, range);
+        let start = key_layout::space(table, TableRowKind::Items).len();
         for (row, value) in self.range(&from, &to, usize::MAX)? {
-            let record = record::decode_record(&value)?;
+            let record = value_encoding::decode_record(&value)?;
             if let Some(expiry) = derived_rows::expiry(self.spec(), &record.item) {
                 let key = row.get(start..).unwrap_or_default();
                 self.put(key_layout::ttl_row(table, expiry, key), Vec::new());

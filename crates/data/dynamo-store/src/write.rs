@@ -83,7 +83,7 @@ pub struct EvaluatedWrite {
     /// The entry to propose to the Raft log; none if the write changes nothing.
     pub effect: Option<Vec<u8>>,
     /// The response for the client. It is sent once the write's Raft log entry is applied, or at once if the write needs no entry.
-    pub answer: WriteAnswer,
+    pub answer: ItemWriteResponse,
     /// The revision of the index definitions that the write was evaluated with, and the item after the write. None when nothing
     /// changes.
     pub(crate) image: Option<(u32, Option<Bytes>)>,
@@ -91,7 +91,7 @@ pub struct EvaluatedWrite {
 
 /// A write's full result, from which the caller returns the requested parts.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct WriteAnswer {
+pub struct ItemWriteResponse {
     /// The item as it was before the write.
     pub old: Option<Item>,
     /// The item after an update. It is omitted for a put, whose caller already has it.

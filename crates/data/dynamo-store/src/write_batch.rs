@@ -9,17 +9,17 @@ use serde::Serialize;
 
 use crate::error::StoreError;
 use crate::key_layout;
-use crate::partition::{AppliedMetadata, PartitionInner, PartitionMetadata};
+use crate::partition::{PartitionApplyState, PartitionInner, PartitionSchemaMetadata};
 use crate::partition_spec::{PartitionId, PartitionSpec};
-use crate::record;
+use crate::value_encoding;
 
 pub(crate) struct StagedWriteBatch<'a> {
     pub(crate) inner: &'a PartitionInner,
-    pub(crate) described: Arc<PartitionMetadata>,
-    pub(crate) head: AppliedMetadata,
+    pub(crate) described: Arc<PartitionSchemaMetadata>,
+    pub(crate) head: PartitionApplyState,
     rows: HashMap<Vec<u8>, Option<Vec<u8>>>,
     /// The partitions that splits in this write batch have created.
-    pub(crate) born: Vec<(PartitionId, PartitionMetadata, AppliedMetadata)>,
+    pub(crate) born: Vec<(PartitionId, PartitionSchemaMetadata, PartitionApplyState)>,
     described_changed: bool,
 }
 
@@ -40,7 +40,7 @@ impl<'a> StagedWriteBatch<'a> {
         &self.described.spec
     }
 
-    pub(crate) fn describe(&mut self, described: PartitionMetadata) {
+    pub(crate) fn describe(&mut self, described: PartitionSchemaMetadata) {
         self.described = Arc::new(described);
         self.described_changed = true;
     }
@@ -57,7 +57,7 @@ impl<'a> StagedWriteBatch<'a> {
     }
 
     pub(crate) fn put_value<T: Serialize>(&mut self, row: Vec<u8>, value: &T) {
-        self.put(row, record::encode(value));
+        self.put(row, value_encoding::encode(value));
     }
 
     pub(crate) fn remove(&mut self, row: Vec<u8>) {
@@ -113,28 +113,32 @@ impl<'a> StagedWriteBatch<'a> {
         let id = self.inner.id;
         let born = self.born.iter().map(|(id, _, head)| (*id, head));
         for (id, head) in born.chain([(id, &self.head)]) {
-            batch.insert(rows, key_layout::head_row(id), record::encode(head));
+            batch.insert(rows, key_layout::head_row(id), value_encoding::encode(head));
             if head.log.is_used() {
                 batch.insert(
                     rows,
                     key_layout::change_log_row(id),
-                    record::encode(&head.log),
+                    value_encoding::encode(&head.log),
                 );
             }
             if head.sharing.is_used() {
                 batch.insert(
                     rows,
                     key_layout::sharing_row(id),
-                    record::encode(&head.sharing),
+                    value_encoding::encode(&head.sharing),
                 );
             }
         }
         if self.described_changed {
             let row = key_layout::spec_row(id);
-            batch.insert(rows, row, record::encode(&*self.described));
+            batch.insert(rows, row, value_encoding::encode(&*self.described));
         }
         for (id, described, _) in &self.born {
-            batch.insert(rows, key_layout::spec_row(*id), record::encode(described));
+            batch.insert(
+                rows,
+                key_layout::spec_row(*id),
+                value_encoding::encode(described),
+            );
         }
         batch.commit()?;
         self.inner.set_state(self.described, self.head);

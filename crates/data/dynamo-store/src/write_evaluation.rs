@@ -9,15 +9,15 @@ use quorate_dynamo_lang::{EncodedKey, Item, item_bytes, key_codec};
 
 use crate::bytes::Bytes;
 use crate::changes::EncodedItem;
-use crate::derived_rows::{self, IndexedItemView};
-use crate::error::{ReadError, StoreError, WriteError};
-use crate::key_layout::{self, RowKind};
+use crate::derived_rows::{self, IndexedItemAttributes};
+use crate::error::{ItemWriteRejection, ReadError, StoreError};
+use crate::key_layout::{self, TableRowKind};
 use crate::latch::Latch;
 use crate::log_effect::{IndexRowChange, PartitionEffect, WriteEffect};
 use crate::partition::{Partition, PartitionInner, VisiblePartitionState};
-use crate::partition_spec::{ItemKey, PartitionKind, PartitionSpec, TxnId};
-use crate::record::{self, StoredItem};
-use crate::write::{EvaluatedWrite, IndexCapacityUnits, WriteAnswer, WriteOp};
+use crate::partition_spec::{HashedItemKey, PartitionOwnerKind, PartitionSpec, TxnId};
+use crate::value_encoding::{self, StoredItem};
+use crate::write::{EvaluatedWrite, IndexCapacityUnits, ItemWriteResponse, WriteOp};
 
 /// The bytes that one DynamoDB write capacity unit covers.
 const UNIT_BYTES: usize = 1_024;
@@ -33,8 +33,8 @@ impl Partition {
         now_ms: u64,
         op: &WriteOp,
         latch: &Latch,
-    ) -> Result<EvaluatedWrite, WriteError> {
-        self.evaluate_on(BaseItemImage::Stored, now_ms, op, latch)
+    ) -> Result<EvaluatedWrite, ItemWriteRejection> {
+        self.evaluate_on(WriteEvaluationBasis::Stored, now_ms, op, latch)
     }
 
     /// As `evaluate`, against the item's image after the in-flight writes of `epoch` (see `expect`). Even a rejection is then
@@ -48,17 +48,17 @@ impl Partition {
         now_ms: u64,
         op: &WriteOp,
         latch: &Latch,
-    ) -> Result<EvaluatedWrite, WriteError> {
-        self.evaluate_on(BaseItemImage::Expected(epoch), now_ms, op, latch)
+    ) -> Result<EvaluatedWrite, ItemWriteRejection> {
+        self.evaluate_on(WriteEvaluationBasis::Expected(epoch), now_ms, op, latch)
     }
 
     pub(crate) fn run(
         &self,
-        basis: BaseItemImage<'_>,
+        basis: WriteEvaluationBasis<'_>,
         now_ms: u64,
         op: &WriteOp,
         latch: &Latch,
-    ) -> Result<ItemWriteOutcome, WriteError> {
+    ) -> Result<ItemEvaluationResult, ItemWriteRejection> {
         let state = self.inner.serving()?;
         WriteEvalContext {
             inner: &self.inner,
@@ -72,11 +72,11 @@ impl Partition {
 
     fn evaluate_on(
         &self,
-        basis: BaseItemImage<'_>,
+        basis: WriteEvaluationBasis<'_>,
         now_ms: u64,
         op: &WriteOp,
         latch: &Latch,
-    ) -> Result<EvaluatedWrite, WriteError> {
+    ) -> Result<EvaluatedWrite, ItemWriteRejection> {
         let one = self.run(basis, now_ms, op, latch)?;
         let image = one.write.as_ref().map(|w| (w.revision, w.image.clone()));
         Ok(EvaluatedWrite {
@@ -96,12 +96,12 @@ pub(crate) struct WriteEvalContext<'a> {
     pub(crate) now_ms: u64,
     /// The transaction being prepared, if any. Its own locks do not conflict with the write.
     pub(crate) own: Option<TxnId>,
-    pub(crate) basis: BaseItemImage<'a>,
+    pub(crate) basis: WriteEvaluationBasis<'a>,
 }
 
 /// The item image against which a write is evaluated.
 #[derive(Clone, Copy)]
-pub(crate) enum BaseItemImage<'a> {
+pub(crate) enum WriteEvaluationBasis<'a> {
     Stored,
     /// The item's image after the in-flight writes of this leader term.
     Expected(u64),
@@ -109,10 +109,10 @@ pub(crate) enum BaseItemImage<'a> {
 }
 
 /// The result of evaluating one item's put, update, delete or condition check.
-pub(crate) struct ItemWriteOutcome {
-    pub(crate) key: ItemKey,
+pub(crate) struct ItemEvaluationResult {
+    pub(crate) key: HashedItemKey,
     pub(crate) write: Option<WriteEffect>,
-    pub(crate) answer: WriteAnswer,
+    pub(crate) answer: ItemWriteResponse,
 }
 
 /// An item's state after a write.
@@ -135,7 +135,11 @@ impl<'a> ItemAfterWrite<'a> {
 }
 
 impl WriteEvalContext<'_> {
-    pub(crate) fn run(&self, op: &WriteOp, latch: &Latch) -> Result<ItemWriteOutcome, WriteError> {
+    pub(crate) fn run(
+        &self,
+        op: &WriteOp,
+        latch: &Latch,
+    ) -> Result<ItemEvaluationResult, ItemWriteRejection> {
         let (key, parts) = self.key(op)?;
         if !latch.covers(&key) {
             return Err(StoreError::NotLatched.into());
@@ -144,7 +148,7 @@ impl WriteEvalContext<'_> {
         let old = self.old(&key)?;
         let old_item = old.as_ref().map(|record| &record.item);
         if op.condition().is_some_and(|c| !c.eval(old_item)) {
-            return Err(WriteError::ConditionFailed {
+            return Err(ItemWriteRejection::ConditionFailed {
                 old: old.map(|record| record.item),
             });
         }
@@ -156,10 +160,10 @@ impl WriteEvalContext<'_> {
         {
             self.spec().check_item(item, new_bytes, change.is_update)?;
         }
-        let mut answer = WriteAnswer {
+        let mut answer = ItemWriteResponse {
             old_bytes: old.as_ref().map_or(0, |record| record.bytes as usize),
             new_bytes,
-            ..WriteAnswer::default()
+            ..ItemWriteResponse::default()
         };
         // In a global table, even a write that changes nothing gets a timestamp: it must win over older writes in other regions.
         let is_stamped = !self.state.head.sharing.peers.is_empty()
@@ -179,17 +183,17 @@ impl WriteEvalContext<'_> {
             answer.new = change.item.map(Cow::into_owned);
         }
         answer.old = old.map(|record| record.item);
-        Ok(ItemWriteOutcome { key, write, answer })
+        Ok(ItemEvaluationResult { key, write, answer })
     }
 
     fn spec(&self) -> &PartitionSpec {
         self.state.spec()
     }
 
-    fn key(&self, op: &WriteOp) -> Result<(ItemKey, EncodedKey), WriteError> {
+    fn key(&self, op: &WriteOp) -> Result<(HashedItemKey, EncodedKey), ItemWriteRejection> {
         let spec = self.spec();
-        if spec.kind != PartitionKind::Base {
-            return Err(WriteError::WrongPartition);
+        if spec.kind != PartitionOwnerKind::Base {
+            return Err(ItemWriteRejection::WrongPartition);
         }
         match op {
             WriteOp::Put { item, .. } | WriteOp::Restore { item } => {
@@ -198,44 +202,46 @@ impl WriteEvalContext<'_> {
             other => spec.schema.check_key(other.key())?,
         }
         let parts = spec.schema.encode(op.key());
-        let parts = parts.ok_or(WriteError::WrongPartition)?;
+        let parts = parts.ok_or(ItemWriteRejection::WrongPartition)?;
         let position = key_codec::hash_position(&parts.hash);
         if !spec.range.contains(position) {
-            return Err(WriteError::WrongPartition);
+            return Err(ItemWriteRejection::WrongPartition);
         }
         let mut key = Vec::with_capacity(8 + parts.hash.len() + parts.range.len());
         key.extend_from_slice(&position.to_be_bytes());
         key.extend_from_slice(&parts.hash);
         key.extend_from_slice(&parts.range);
-        Ok((ItemKey(key), parts))
+        Ok((HashedItemKey(key), parts))
     }
 
-    fn check_lock(&self, key: &ItemKey) -> Result<(), WriteError> {
+    fn check_lock(&self, key: &HashedItemKey) -> Result<(), ItemWriteRejection> {
         if self.state.head.locks == 0 {
             return Ok(());
         }
-        let row = key_layout::row(self.spec().table, RowKind::Locks, &key.0);
+        let row = key_layout::row(self.spec().table, TableRowKind::Locks, &key.0);
         let Some(bytes) = self.inner.found(self.inner.shared.rows.get(row))? else {
             return Ok(());
         };
-        let txn: TxnId = self.inner.poison_on_error(record::decode(&bytes, "lock"))?;
+        let txn: TxnId = self
+            .inner
+            .poison_on_error(value_encoding::decode(&bytes, "lock"))?;
         if Some(txn) == self.own {
             return Ok(());
         }
-        Err(WriteError::Conflict(txn))
+        Err(ItemWriteRejection::Conflict(txn))
     }
 
-    fn old(&self, key: &ItemKey) -> Result<Option<StoredItem>, WriteError> {
+    fn old(&self, key: &HashedItemKey) -> Result<Option<StoredItem>, ItemWriteRejection> {
         let expected = match self.basis {
-            BaseItemImage::Stored => None,
-            BaseItemImage::Expected(epoch) => self
+            WriteEvaluationBasis::Stored => None,
+            WriteEvaluationBasis::Expected(epoch) => self
                 .inner
                 .images
                 .of(key)
                 .filter(|image| image.epoch == epoch),
-            BaseItemImage::Given(image) => {
+            WriteEvaluationBasis::Given(image) => {
                 return Ok(image
-                    .map(|image| record::decode_record(&image.0.0))
+                    .map(|image| value_encoding::decode_record(&image.0.0))
                     .transpose()?);
             }
         };
@@ -243,18 +249,22 @@ impl WriteEvalContext<'_> {
             return Ok(self.stored(key)?);
         };
         if image.revision != self.state.described.revision {
-            return Err(WriteError::OnTheirWay);
+            return Err(ItemWriteRejection::OnTheirWay);
         }
-        let record = image
-            .stored
-            .map(|bytes| self.inner.poison_on_error(record::decode_record(&bytes.0)));
+        let record = image.stored.map(|bytes| {
+            self.inner
+                .poison_on_error(value_encoding::decode_record(&bytes.0))
+        });
         Ok(record.transpose()?)
     }
 
-    fn stored(&self, key: &ItemKey) -> Result<Option<StoredItem>, StoreError> {
-        let row = key_layout::row(self.spec().table, RowKind::Items, &key.0);
+    fn stored(&self, key: &HashedItemKey) -> Result<Option<StoredItem>, StoreError> {
+        let row = key_layout::row(self.spec().table, TableRowKind::Items, &key.0);
         let stored = self.inner.found(self.inner.shared.rows.get(row))?;
-        let record = stored.map(|bytes| self.inner.poison_on_error(record::decode_record(&bytes)));
+        let record = stored.map(|bytes| {
+            self.inner
+                .poison_on_error(value_encoding::decode_record(&bytes))
+        });
         record.transpose()
     }
 
@@ -262,7 +272,7 @@ impl WriteEvalContext<'_> {
         &self,
         op: &'o WriteOp,
         old: Option<&Item>,
-    ) -> Result<ItemAfterWrite<'o>, WriteError> {
+    ) -> Result<ItemAfterWrite<'o>, ItemWriteRejection> {
         Ok(match op {
             WriteOp::Put { item, .. } | WriteOp::Restore { item } => {
                 ItemAfterWrite::to(Some(Cow::Borrowed(item)))
@@ -292,11 +302,11 @@ impl WriteEvalContext<'_> {
     fn write(
         &self,
         op: &WriteOp,
-        key: &ItemKey,
+        key: &HashedItemKey,
         parts: &EncodedKey,
         old: Option<&StoredItem>,
         new: Option<&Item>,
-        answer: &mut WriteAnswer,
+        answer: &mut ItemWriteResponse,
     ) -> WriteEffect {
         let spec = self.spec();
         let old_item = old.map(|record| &record.item);
@@ -310,7 +320,7 @@ impl WriteEvalContext<'_> {
         };
         let mut local = Vec::new();
         for index in &spec.local_indexes {
-            let view = IndexedItemView::local(spec, index);
+            let view = IndexedItemAttributes::local(spec, index);
             let position = key.position();
             let row = |item: &Item| derived_rows::local_key(index, position, parts, item);
             local.extend(rows.change(index.id, true, &view, row));
@@ -318,14 +328,14 @@ impl WriteEvalContext<'_> {
         let local_delta = rows.delta;
         let mut global = Vec::new();
         for index in &spec.global_indexes {
-            let view = IndexedItemView::global(spec, index);
+            let view = IndexedItemAttributes::global(spec, index);
             let row = |item: &Item| derived_rows::global_key(spec, index, item);
             global.extend(rows.change(index.id, false, &view, row));
         }
         let old_bytes = answer.old_bytes;
         let new_bytes = answer.new_bytes;
         WriteEffect {
-            image: new.map(|item| Bytes(record::encode_record(version, new_bytes, item))),
+            image: new.map(|item| Bytes(value_encoding::encode_record(version, new_bytes, item))),
             key: Bytes(key.0.clone()),
             version,
             revision: self.state.described.revision,
@@ -343,11 +353,11 @@ impl WriteEvalContext<'_> {
     fn answer_collection(
         &self,
         op: &WriteOp,
-        key: &ItemKey,
+        key: &HashedItemKey,
         parts: &EncodedKey,
         delta: i64,
-        answer: &mut WriteAnswer,
-    ) -> Result<(), WriteError> {
+        answer: &mut ItemWriteResponse,
+    ) -> Result<(), ItemWriteRejection> {
         if self.spec().local_indexes.is_empty() {
             return Ok(());
         }
@@ -356,19 +366,19 @@ impl WriteEvalContext<'_> {
         let after = before.saturating_add_signed(delta);
         let is_checked = !matches!(op, WriteOp::Restore { .. });
         if is_checked && delta > 0 && after > self.inner.shared.limits.collection_bytes_max {
-            return Err(WriteError::CollectionFull);
+            return Err(ItemWriteRejection::CollectionFull);
         }
         answer.collection_bytes = Some(after);
         Ok(())
     }
 }
 
-impl From<ReadError> for WriteError {
-    fn from(error: ReadError) -> WriteError {
+impl From<ReadError> for ItemWriteRejection {
+    fn from(error: ReadError) -> ItemWriteRejection {
         match error {
-            ReadError::Validation(error) => WriteError::Validation(error),
-            ReadError::WrongPartition => WriteError::WrongPartition,
-            ReadError::Store(error) => WriteError::Store(error),
+            ReadError::Validation(error) => ItemWriteRejection::Validation(error),
+            ReadError::WrongPartition => ItemWriteRejection::WrongPartition,
+            ReadError::Store(error) => ItemWriteRejection::Store(error),
         }
     }
 }
@@ -392,7 +402,7 @@ impl IndexChangeBuilder<'_> {
         &mut self,
         index: u16,
         local: bool,
-        view: &IndexedItemView<'_>,
+        view: &IndexedItemAttributes<'_>,
         row: impl Fn(&Item) -> Option<Vec<u8>>,
     ) -> Option<IndexRowChange> {
         let old = self.old.and_then(|item| row(item).zip(Some(item)));

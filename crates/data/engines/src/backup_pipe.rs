@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::sys::stat::Mode;
 
-use crate::account::EngineAccount;
 use crate::error::EngineError;
+use crate::os_account::EngineOsAccount;
 
 /// The most that Linux gives a pipe by default.
 const PIPE_BYTES: i32 = 1 << 20;
@@ -29,7 +29,10 @@ impl BackupPipe {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn open(folder: &Path, account: &EngineAccount) -> Result<(BackupPipe, File), EngineError> {
+    pub fn open(
+        folder: &Path,
+        account: &EngineOsAccount,
+    ) -> Result<(BackupPipe, File), EngineError> {
         let path = folder.join("backup.pipe");
         let made = || -> io::Result<(File, File)> {
             nix::unistd::mkfifo(&path, Mode::S_IRUSR | Mode::S_IWUSR)?;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::error::EngineError;
 use crate::rootfs::{EngineRootfs, InstallLocation};
-use crate::version_text::output_of;
+use crate::version_output::output_of;
 
 /// Which server speaks Redis's protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

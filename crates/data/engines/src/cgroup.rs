@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 pub(crate) use parent::own_group;
-pub use parent::{NoLimitsReason, enable_limits};
+pub use parent::{CgroupUnavailableReason, enable_limits};
 
 /// The most CPU and memory that an engine may take; enforced where cgroup v2 controllers are
 /// available.
@@ -30,7 +30,7 @@ const CPU_PERIOD_US: u64 = 100_000;
 pub(crate) fn prepare(
     name: &str,
     limits: &CgroupLimits,
-) -> (Option<PathBuf>, Option<NoLimitsReason>) {
+) -> (Option<PathBuf>, Option<CgroupUnavailableReason>) {
     match own_group().and_then(|parent| Ok((make(&parent, name)?, parent))) {
         Ok((leaf, parent)) => {
             let unlimited = apply(&parent, &leaf, limits).err();
@@ -62,7 +62,7 @@ fn make(parent: &Path, name: &str) -> io::Result<PathBuf> {
     Ok(leaf)
 }
 
-fn apply(parent: &Path, leaf: &Path, limits: &CgroupLimits) -> Result<(), NoLimitsReason> {
+fn apply(parent: &Path, leaf: &Path, limits: &CgroupLimits) -> Result<(), CgroupUnavailableReason> {
     if limits.cpu.is_none() && limits.memory_bytes.is_none() {
         return Ok(());
     }
@@ -122,7 +122,7 @@ mod tests {
         fs::write(parent.join("cgroup.controllers"), "cpuset memory\n").unwrap();
         assert!(matches!(
             apply(parent, &leaf, &limits),
-            Err(NoLimitsReason::NoController("cpu"))
+            Err(CgroupUnavailableReason::NoController("cpu"))
         ));
         fs::write(parent.join("cgroup.controllers"), "cpu io memory\n").unwrap();
         apply(parent, &leaf, &limits).unwrap();

@@ -16,17 +16,17 @@ pub struct CutoverLogPosition(pub String);
 /// A table on the blue side of a blue/green deployment. Its name and columns are quoted for SQL.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the fields are as in the engines' catalogs")]
-pub struct TableSpec {
+pub struct CutoverTable {
     pub database: String,
     pub name: String,
     pub columns: Vec<String>,
     pub bytes: u64,
-    pub kind: TableKind,
+    pub kind: CutoverTableKind,
 }
 
 /// How a table is read to compare the blue and green sides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TableKind {
+pub enum CutoverTableKind {
     /// The table can be read consistently under a snapshot.
     Transactional,
     /// The table must be locked while it is read.
@@ -37,13 +37,13 @@ pub enum TableKind {
     UnpopulatedView,
 }
 
-impl TableKind {
+impl CutoverTableKind {
     /// Whether it is a materialized view, with or without data.
     #[must_use]
     pub fn is_view(self) -> bool {
         matches!(
             self,
-            TableKind::MaterializedView | TableKind::UnpopulatedView
+            CutoverTableKind::MaterializedView | CutoverTableKind::UnpopulatedView
         )
     }
 }
@@ -51,7 +51,7 @@ impl TableKind {
 /// A counter that logical replication leaves out: a sequence of PostgreSQL, or a table's next `AUTO_INCREMENT` value.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the fields are the arguments of setval")]
-pub struct SequenceValue {
+pub struct CutoverSequenceValue {
     pub database: String,
     pub name: String,
     pub value: i64,
@@ -60,7 +60,7 @@ pub struct SequenceValue {
 
 /// The settings for logical replication from the blue server of a blue/green deployment to the green one.
 #[derive(Debug)]
-pub struct SubscriptionSettings<'a> {
+pub struct BlueGreenReplicationSettings<'a> {
     /// The address of the writer on the blue side of a blue/green deployment.
     pub source: SocketAddr,
     /// The position in the source's log at which the subscriber's physical copy diverged, and logical replication starts.
@@ -72,11 +72,11 @@ pub struct SubscriptionSettings<'a> {
 }
 
 /// Reads a table's row count and checksum, under a snapshot that is already taken.
-pub type PendingChecksum = BoxedFuture<'static, Result<String, EngineError>>;
+pub type PendingTableChecksum = BoxedFuture<'static, Result<String, EngineError>>;
 
 /// A running database server's operations for a blue/green or global cluster switchover. All are idempotent.
 #[async_trait]
-pub trait Cutover: Send + Sync {
+pub trait CutoverOperations: Send + Sync {
     /// The server's log position: written so far, or replayed so far on a replica.
     async fn position(&self) -> Result<CutoverLogPosition, EngineError>;
 
@@ -105,7 +105,7 @@ pub trait Cutover: Send + Sync {
     /// Starts logical replication from the source. Returns the reason if it is not currently replicating.
     async fn subscribe(
         &self,
-        subscription: &SubscriptionSettings<'_>,
+        subscription: &BlueGreenReplicationSettings<'_>,
     ) -> Result<Option<String>, EngineError>;
 
     /// Whether this logical replication subscriber has committed all of its source's changes before the log position `barrier`.
@@ -118,30 +118,31 @@ pub trait Cutover: Send + Sync {
     async fn exclude_clients(&self) -> Result<bool, EngineError>;
 
     /// Lists the users' tables, so that the two sides of a blue/green deployment can be compared.
-    async fn tables(&self) -> Result<Vec<TableSpec>, EngineError>;
+    async fn tables(&self) -> Result<Vec<CutoverTable>, EngineError>;
 
     /// Makes writes to a table wait until the result is dropped, for two seconds at most. None if the table is too busy.
-    async fn hold_writes(&self, table: &TableSpec) -> Result<Option<Box<dyn Send>>, EngineError>;
+    async fn hold_writes(&self, table: &CutoverTable)
+    -> Result<Option<Box<dyn Send>>, EngineError>;
 
     /// Takes a snapshot from which a table's checksum is computed later. Equal rows have equal checksums in every engine version.
-    async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError>;
+    async fn snapshot(&self, table: &CutoverTable) -> Result<PendingTableChecksum, EngineError>;
 
     /// Refreshes a materialized view, or empties it, as its kind says.
-    async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError>;
+    async fn refresh(&self, view: &CutoverTable) -> Result<(), EngineError>;
 
     /// The materialized views that may have been refreshed since the last call, in the order in which to refresh them.
-    async fn refreshed_views(&self) -> Result<Vec<TableSpec>, EngineError>;
+    async fn refreshed_views(&self) -> Result<Vec<CutoverTable>, EngineError>;
 
     /// The stored hash of a user's password, if replication does not carry its changes.
     async fn unreplicated_password(&self, user: &str) -> Result<Option<String>, EngineError>;
 
-    /// Sets a password from [`Cutover::unreplicated_password`], and nothing else of the account.
+    /// Sets a password from [`CutoverOperations::unreplicated_password`], and nothing else of the account.
     async fn take_password(&self, user: &str, verifier: &str) -> Result<(), EngineError>;
 
     /// The values of the sequences that logical replication does not carry.
-    async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError>;
+    async fn sequences(&self) -> Result<Vec<CutoverSequenceValue>, EngineError>;
 
     /// Finishes a switchover on the subscriber: sets the sequences, and waits until all applied changes are as durable as a
     /// client's commit.
-    async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError>;
+    async fn complete(&self, sequences: &[CutoverSequenceValue]) -> Result<(), EngineError>;
 }

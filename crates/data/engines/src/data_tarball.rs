@@ -10,9 +10,9 @@ use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use crate::account::EngineAccount;
 use crate::durable_files;
 use crate::error::EngineError;
+use crate::os_account::EngineOsAccount;
 
 /// Packs `folder`, on which no server may run, into the gzipped tar `file`. Returns the data's size in bytes. Blocks.
 ///
@@ -49,7 +49,7 @@ pub fn append(file: &Path, more: &Path, below: &str) -> io::Result<()> {
 ///
 /// # Errors
 /// [`EngineError::Io`].
-pub fn unpack(file: &Path, folder: &Path, account: &EngineAccount) -> Result<(), EngineError> {
+pub fn unpack(file: &Path, folder: &Path, account: &EngineOsAccount) -> Result<(), EngineError> {
     account.make_private_dir(folder)?;
     let unpacked = || -> io::Result<()> {
         let mut archive = tar::Archive::new(open_tar(file)?);
@@ -73,7 +73,7 @@ pub fn open_tar(file: &Path) -> io::Result<impl Read + use<>> {
 ///
 /// # Errors
 /// [`EngineError::Io`].
-pub fn chown_and_sync(folder: &Path, account: &EngineAccount) -> Result<(), EngineError> {
+pub fn chown_and_sync(folder: &Path, account: &EngineOsAccount) -> Result<(), EngineError> {
     refuse_links(folder).map_err(EngineError::io(format!("take over {}", folder.display())))?;
     account.chown_tree(folder)?;
     // Reset the folder's mode, which unpacking took from the archived folder.
@@ -127,7 +127,7 @@ mod tests {
         let place = tempfile::tempdir().unwrap();
         fs::create_dir(place.path().join("base")).unwrap();
         std::os::unix::fs::symlink("elsewhere", place.path().join("base/link")).unwrap();
-        let refused = chown_and_sync(place.path(), &EngineAccount::resolve(None).unwrap());
+        let refused = chown_and_sync(place.path(), &EngineOsAccount::resolve(None).unwrap());
         assert!(refused.unwrap_err().to_string().contains("symbolic link"));
     }
 
@@ -141,12 +141,12 @@ mod tests {
         fs::write(from.join("PG_VERSION"), b"15\n").unwrap();
         let file = place.path().join("image");
         assert_eq!(pack(&from, &file).unwrap(), 7);
-        unpack(&file, &to, &EngineAccount::resolve(None).unwrap()).unwrap();
+        unpack(&file, &to, &EngineOsAccount::resolve(None).unwrap()).unwrap();
         assert_eq!(fs::read(to.join("base/1/2601")).unwrap(), b"page");
         assert_eq!(bytes_below(&to), 7);
         let whole = fs::read(&file).unwrap();
         fs::write(&file, &whole[..whole.len() / 2]).unwrap();
         let again = place.path().join("again");
-        assert!(unpack(&file, &again, &EngineAccount::resolve(None).unwrap()).is_err());
+        assert!(unpack(&file, &again, &EngineOsAccount::resolve(None).unwrap()).is_err());
     }
 }

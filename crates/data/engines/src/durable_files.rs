@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use crate::account::EngineAccount;
+use crate::os_account::EngineOsAccount;
 
 /// Writes `path` atomically, by a temporary file, fsync, rename and fsync of the folder; the file belongs to `owner` and has the
 /// given mode.
@@ -13,7 +13,7 @@ pub fn write_atomically(
     path: &Path,
     bytes: &[u8],
     mode: u32,
-    owner: &EngineAccount,
+    owner: &EngineOsAccount,
 ) -> io::Result<()> {
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(".tmp");

@@ -14,8 +14,8 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use crate::account::EngineAccount;
 use crate::error::EngineError;
+use crate::os_account::EngineOsAccount;
 
 /// The longest path that fits a socket address.
 pub(crate) const SOCKET_PATH_BYTES_MAX: usize = 107;
@@ -33,7 +33,7 @@ pub struct TlsFiles {
 
 /// Certificate, key and authority as PEM text.
 #[derive(Clone, PartialEq, Eq)]
-pub struct TlsPem {
+pub struct TlsPemBundle {
     /// The certificate chain.
     pub cert: String,
     /// The private key.
@@ -52,7 +52,7 @@ impl TlsFiles {
     }
 
     /// Writes the TLS certificate files, readable only by `account`.
-    pub fn write(&self, account: &EngineAccount, pem: &TlsPem) -> Result<(), EngineError> {
+    pub fn write(&self, account: &EngineOsAccount, pem: &TlsPemBundle) -> Result<(), EngineError> {
         for (path, text) in [
             (&self.ca, &pem.ca),
             (&self.cert, &pem.cert),
@@ -79,7 +79,7 @@ impl EngineFolder {
     /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be too long.
     pub fn new(
         root: &Path,
-        account: &EngineAccount,
+        account: &EngineOsAccount,
         socket_name: &str,
     ) -> Result<EngineFolder, EngineError> {
         let root = std::path::absolute(root).map_err(EngineError::io("find the current folder"))?;
@@ -143,7 +143,7 @@ impl EngineFolder {
     ///
     /// # Errors
     /// [`EngineError::Unreachable`] names the ancestor folder that the account cannot enter; [`EngineError::Io`].
-    pub fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn prepare(&self, account: &EngineOsAccount) -> Result<(), EngineError> {
         account
             .adopt(&self.root)
             .map_err(EngineError::io("change the owner of the data"))?;
@@ -160,7 +160,7 @@ impl EngineFolder {
     }
 
     /// Creates the socket's folder. This runs at each start, because `/run` or `/tmp` may have been cleaned since the last one.
-    pub fn prepare_socket(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn prepare_socket(&self, account: &EngineOsAccount) -> Result<(), EngineError> {
         let base = self.socket.parent().unwrap_or(Path::new("/"));
         let failed = || EngineError::io(format!("create the socket folder {}", base.display()));
         match DirBuilder::new().mode(0o711).create(base) {
@@ -197,7 +197,7 @@ fn group_name(root: &Path) -> String {
 ///
 /// # Errors
 /// Any file system error.
-pub fn remove_leftovers(root: &Path, account: &EngineAccount) -> io::Result<()> {
+pub fn remove_leftovers(root: &Path, account: &EngineOsAccount) -> io::Result<()> {
     crate::cgroup::remove_named(&group_name(root));
     match fs::remove_dir_all(socket_base(account).join(digest(root))) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -206,7 +206,7 @@ pub fn remove_leftovers(root: &Path, account: &EngineAccount) -> io::Result<()> 
 }
 
 /// A short path for sockets that only this user can write to.
-pub(crate) fn socket_base(account: &EngineAccount) -> PathBuf {
+pub(crate) fn socket_base(account: &EngineOsAccount) -> PathBuf {
     if account.switches() {
         return PathBuf::from("/run/quorate");
     }

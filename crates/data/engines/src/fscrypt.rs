@@ -31,7 +31,7 @@ pub type FolderKey = [u8; 64];
 
 /// A folder's encryption state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FolderEncryption {
+pub enum FolderEncryptionState {
     /// All files in the folder are encrypted.
     Encrypted,
     /// The folder is not encrypted, though its file system can encrypt an empty folder.
@@ -41,22 +41,22 @@ pub enum FolderEncryption {
 }
 
 /// Encrypts an empty folder with `key`, or unlocks one that was encrypted with it. Call it after each start, before the folder is
-/// read. A folder that has plain files stays [`FolderEncryption::Plain`]. One below an encrypted folder keeps that one's key.
+/// read. A folder that has plain files stays [`FolderEncryptionState::Plain`]. One below an encrypted folder keeps that one's key.
 ///
 /// # Errors
 /// [`io::ErrorKind::PermissionDenied`] if it was encrypted with another key: it is unchanged. Any file system error.
-pub fn encrypt_folder(folder: &Path, key: &FolderKey) -> io::Result<FolderEncryption> {
+pub fn encrypt_folder(folder: &Path, key: &FolderKey) -> io::Result<FolderEncryptionState> {
     match encryption_of(folder)? {
-        FolderEncryption::Unsupported => return Ok(FolderEncryption::Unsupported),
-        FolderEncryption::Plain if folder.read_dir()?.next().is_some() => {
-            return Ok(FolderEncryption::Plain);
+        FolderEncryptionState::Unsupported => return Ok(FolderEncryptionState::Unsupported),
+        FolderEncryptionState::Plain if folder.read_dir()?.next().is_some() => {
+            return Ok(FolderEncryptionState::Plain);
         }
-        FolderEncryption::Encrypted
-            if encryption_of(&folder.join(".."))? == FolderEncryption::Encrypted =>
+        FolderEncryptionState::Encrypted
+            if encryption_of(&folder.join(".."))? == FolderEncryptionState::Encrypted =>
         {
-            return Ok(FolderEncryption::Encrypted);
+            return Ok(FolderEncryptionState::Encrypted);
         }
-        FolderEncryption::Plain | FolderEncryption::Encrypted => {}
+        FolderEncryptionState::Plain | FolderEncryptionState::Encrypted => {}
     }
     let opened = File::open(folder)?;
     let identifier = add_key(&opened, key)?;
@@ -66,7 +66,7 @@ pub fn encrypt_folder(folder: &Path, key: &FolderKey) -> io::Result<FolderEncryp
             "it is encrypted with another key",
         )),
         Err(errno) => Err(errno.into()),
-        Ok(_) => opened.sync_all().map(|()| FolderEncryption::Encrypted),
+        Ok(_) => opened.sync_all().map(|()| FolderEncryptionState::Encrypted),
     }
 }
 
@@ -74,14 +74,14 @@ pub fn encrypt_folder(folder: &Path, key: &FolderKey) -> io::Result<FolderEncryp
 ///
 /// # Errors
 /// Any file system error.
-pub fn encryption_of(folder: &Path) -> io::Result<FolderEncryption> {
+pub fn encryption_of(folder: &Path) -> io::Result<FolderEncryptionState> {
     match issue_ioctl(
         &File::open(folder)?,
         GET_POLICY,
         &[(0, &(POLICY_BYTES as u64).to_ne_bytes())],
     ) {
-        Ok(_) => Ok(FolderEncryption::Encrypted),
-        Err(Errno::ENODATA) => Ok(FolderEncryption::Plain),
+        Ok(_) => Ok(FolderEncryptionState::Encrypted),
+        Err(Errno::ENODATA) => Ok(FolderEncryptionState::Plain),
         // File systems and sandboxes return different error numbers for an ioctl that they do not support.
         Err(
             Errno::EOPNOTSUPP
@@ -90,7 +90,7 @@ pub fn encryption_of(folder: &Path) -> io::Result<FolderEncryption> {
             | Errno::EINVAL
             | Errno::EPERM
             | Errno::EACCES,
-        ) => Ok(FolderEncryption::Unsupported),
+        ) => Ok(FolderEncryptionState::Unsupported),
         Err(errno) => Err(errno.into()),
     }
 }
@@ -100,7 +100,7 @@ pub fn encryption_of(folder: &Path) -> io::Result<FolderEncryption> {
 /// # Errors
 /// Any file system error.
 pub fn forget_key(on: &Path, key: &FolderKey) -> io::Result<()> {
-    if encryption_of(on)? == FolderEncryption::Plain {
+    if encryption_of(on)? == FolderEncryptionState::Plain {
         let opened = File::open(on)?;
         let identifier = add_key(&opened, key)?;
         issue_ioctl(

@@ -4,7 +4,6 @@
 //! It also runs Redis or Valkey with its Sentinel, and Memcached. `quorate-postgres` and `quorate-mysql` implement [`SqlServer`].
 //! Must not know an SQL driver, who should lead, what the catalog says, or what an instance means to its owner.
 
-mod account;
 mod backup_pipe;
 mod cache_installs;
 mod cgroup;
@@ -14,18 +13,21 @@ pub mod data_tarball;
 pub mod disk_usage;
 pub mod durable_files;
 mod error;
-mod file_access;
+mod file_permission_repair;
 mod folder;
 pub mod fscrypt;
+pub mod guard;
 mod lease_deadline;
 mod log_ranges;
-pub mod logins;
+mod log_tail;
 pub mod logs;
-mod logtail;
 mod member;
 pub mod memcached;
+pub mod missing_time_zones;
 mod object_inventory;
+mod os_account;
 mod paced_io;
+mod parameters;
 pub mod plugin_folder;
 mod process;
 pub mod redis;
@@ -34,53 +36,58 @@ mod resource_usage;
 mod rootfs;
 pub mod sentinel;
 mod sessions;
-mod settings;
 pub mod smoke_test;
 mod sql_server;
 pub mod stray_processes;
-pub mod supervisor;
 mod table_checksums;
 mod thread_states;
-pub mod time_zone_names;
-mod version_text;
+pub mod token_logins;
+mod version_output;
 mod wal_position;
 
-pub use account::{DEFAULT_ACCOUNT, EngineAccount, make_open_dir};
 pub use backup_pipe::BackupPipe;
 pub use cache_installs::{
     MemcachedInstall, RedisFlavour, RedisInstall, find_memcached, find_redis,
 };
-pub use cgroup::{CgroupLimits, NoLimitsReason, enable_limits};
+pub use cgroup::{CgroupLimits, CgroupUnavailableReason, enable_limits};
 pub use confine::{SandboxMechanisms, SandboxSettings, user_ids};
 pub use cutover::{
-    Cutover, CutoverLogPosition, PendingChecksum, SequenceValue, SubscriptionSettings, TableKind,
-    TableSpec,
+    BlueGreenReplicationSettings, CutoverLogPosition, CutoverOperations, CutoverSequenceValue,
+    CutoverTable, CutoverTableKind, PendingTableChecksum,
 };
 pub use error::EngineError;
-pub use folder::{EngineFolder, TlsFiles, TlsPem, fnv1a, remove_leftovers};
+pub use folder::{EngineFolder, TlsFiles, TlsPemBundle, fnv1a, remove_leftovers};
 pub use lease_deadline::LeaseDeadline;
 pub use log_ranges::{
-    ArchivedLogPosition, BinlogPosition, LogFileRange, LogRanges, TimelineWalPosition,
+    ArchivedLogPosition, BinlogPosition, NewLogFileRanges, TimelineWalPosition,
+    TransactionLogFileRange,
 };
-pub use logtail::{LogTail, NO_SPACE};
+pub use log_tail::{EngineStartupLog, NO_SPACE};
 pub use member::{
-    DataState, FlushedPositionFile, MaintenanceRequest, MemberMarker, MemberPaths, MemberRole,
-    ReceivedTransaction,
+    DataFolderState, DataRepairRequest, FlushedPositionFile, LastRelayLogTransaction, MemberMarker,
+    MemberPaths, MemberRole,
 };
 pub use object_inventory::ObjectInventory;
+pub use os_account::{DEFAULT_ACCOUNT, EngineOsAccount, make_open_dir};
 pub use paced_io::{truncate_gradually, write_behind};
-pub use process::{EngineProcess, ExitKind, LaunchOptions, blocking, millis};
-pub use replay_wait::ReplayWait;
-pub use resource_usage::{EngineResourceUsage, HostUsage};
+pub use parameters::{
+    EngineParameterInfo, EngineParameterType, ParameterApplyResult, ParameterApplyTime,
+};
+pub use process::{EngineExitKind, EngineLaunchOptions, EngineProcess, blocking, millis};
+pub use replay_wait::ReplayWaitReason;
+pub use resource_usage::{EngineResourceUsage, HostCapacity};
 pub use rootfs::{
-    AddedEngineVersion, EngineRootfs, EngineVersionStore, InstallLocation, MountView, StagedRootfs,
+    AddedEngineVersion, EngineMountSpec, EngineRootfs, EngineVersionStore, InstallLocation,
+    StagedRootfs,
 };
 pub use sessions::{SessionMonitor, SessionWaitEvent, UserSession};
-pub use settings::{SettingContext, SettingInfo, SettingType, SettingsApplyStatus};
 pub use sql_server::{
-    IoTime, LogUsage, ServerActivityStats, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+    DiskIoCounters, ServerActivityStats, SqlServer, StopMode, TemporaryFileUsage,
+    TransactionLogUsage, UpgradeTool,
 };
-pub use table_checksums::{ChecksumComparison, ChecksumCursor, ChecksumQuery, TableChecksums};
+pub use table_checksums::{
+    ChecksumComparison, ChecksumCursor, ChecksumQueryResult, TableChecksumPass,
+};
 pub use thread_states::{ThreadStates, answers_login};
-pub use version_text::output_of;
+pub use version_output::output_of;
 pub use wal_position::{TimelineId, WalPosition};

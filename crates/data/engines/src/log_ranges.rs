@@ -9,7 +9,7 @@ use crate::wal_position::{TimelineId, WalPosition};
 
 /// A byte range of one WAL or binlog file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogFileRange {
+pub struct TransactionLogFileRange {
     /// The file name under which this range of the WAL or binlog is restored.
     pub name: String,
     /// The current path of the WAL or binlog file.
@@ -22,9 +22,9 @@ pub struct LogFileRange {
 
 /// The part of a server's log that follows a position.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogRanges<P> {
+pub struct NewLogFileRanges<P> {
     /// The byte ranges of log files, in order.
-    pub parts: Vec<LogFileRange>,
+    pub parts: Vec<TransactionLogFileRange>,
     /// The WAL or binlog position at which the last range in `parts` ends.
     pub end: P,
     /// The engine-specific position at which the previous primary's WAL or binlog was abandoned. Set only if this part begins a new
@@ -32,11 +32,11 @@ pub struct LogRanges<P> {
     pub left_at: Option<u64>,
 }
 
-impl<P> LogRanges<P> {
+impl<P> NewLogFileRanges<P> {
     /// Maps the end position to another type, with the function `place`.
     #[must_use]
-    pub fn ending<Q>(self, place: impl FnOnce(P) -> Q) -> LogRanges<Q> {
-        LogRanges {
+    pub fn ending<Q>(self, place: impl FnOnce(P) -> Q) -> NewLogFileRanges<Q> {
+        NewLogFileRanges {
             parts: self.parts,
             end: place(self.end),
             left_at: self.left_at,

@@ -13,15 +13,15 @@ use nix::sys::resource::{Resource, getrlimit};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{TcpStream, UnixStream};
 
-use crate::account::EngineAccount;
 use crate::cache_installs::MemcachedInstall;
 use crate::cgroup::CgroupLimits;
 use crate::durable_files;
 use crate::error::EngineError;
 use crate::folder::EngineFolder;
-use crate::process::{EngineProcess, LaunchOptions, millis};
+use crate::guard::{EngineGuardProgram, Signal};
+use crate::os_account::EngineOsAccount;
+use crate::process::{EngineLaunchOptions, EngineProcess, millis};
 use crate::stray_processes;
-use crate::supervisor::{Signal, SupervisorProgram};
 
 const SOCKET_NAME: &str = "server.sock";
 const POLL_PAUSE: Duration = Duration::from_millis(10);
@@ -37,9 +37,9 @@ pub struct MemcachedEnvironment {
     /// The engine's executable.
     pub install: MemcachedInstall,
     /// The OS account that the server runs as.
-    pub account: EngineAccount,
+    pub account: EngineOsAccount,
     /// The supervisor program under which the server runs.
-    pub guard: SupervisorProgram,
+    pub guard: EngineGuardProgram,
 }
 
 /// A Memcached server's startup settings.
@@ -101,7 +101,7 @@ impl MemcachedServer {
         self.folder.prepare(account)?;
         account.make_private_dir(&self.data())?;
         stray_processes::clear(&self.folder, &self.data(), &[]).await?;
-        let process = EngineProcess::launch(LaunchOptions {
+        let process = EngineProcess::launch(EngineLaunchOptions {
             guard: &self.host.guard,
             account,
             folder: &self.folder,

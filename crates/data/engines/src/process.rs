@@ -12,23 +12,23 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-use crate::account::EngineAccount;
-use crate::cgroup::{self, CgroupLimits, NoLimitsReason};
+use crate::cgroup::{self, CgroupLimits, CgroupUnavailableReason};
 use crate::error::EngineError;
 use crate::folder::EngineFolder;
-use crate::lease_deadline::LeaseDeadline;
-use crate::logtail::LogTail;
-use crate::resource_usage::EngineResourceUsage;
-use crate::rootfs::MountView;
-use crate::stray_processes;
-use crate::supervisor::{
-    Signal, SupervisedCommand, SupervisorExit, SupervisorPipe, SupervisorProgram,
+use crate::guard::{
+    EngineGuardPipe, EngineGuardProgram, GuardedCommand, GuardedEngineExit, Signal,
 };
+use crate::lease_deadline::LeaseDeadline;
+use crate::log_tail::EngineStartupLog;
+use crate::os_account::EngineOsAccount;
+use crate::resource_usage::EngineResourceUsage;
+use crate::rootfs::EngineMountSpec;
+use crate::stray_processes;
 use crate::thread_states::ThreadStates;
 
 /// How an engine ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ExitKind {
+pub enum EngineExitKind {
     /// The engine shut down on request.
     Stopped,
     /// The engine was killed on request.
@@ -48,25 +48,25 @@ pub enum ExitKind {
     NodeGone,
 }
 
-impl fmt::Display for ExitKind {
+impl fmt::Display for EngineExitKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ExitKind::Stopped => f.write_str("it was asked to stop"),
-            ExitKind::Killed => f.write_str("it was killed, as asked"),
-            ExitKind::Crashed { exit, .. } => f.write_str(exit),
-            ExitKind::NoSpace(line) => write!(f, "the disk is full: {line}"),
-            ExitKind::LeaseLapsed => f.write_str("its node's lease expired"),
-            ExitKind::NodeGone => f.write_str("its node is gone"),
+            EngineExitKind::Stopped => f.write_str("it was asked to stop"),
+            EngineExitKind::Killed => f.write_str("it was killed, as asked"),
+            EngineExitKind::Crashed { exit, .. } => f.write_str(exit),
+            EngineExitKind::NoSpace(line) => write!(f, "the disk is full: {line}"),
+            EngineExitKind::LeaseLapsed => f.write_str("its node's lease expired"),
+            EngineExitKind::NodeGone => f.write_str("its node is gone"),
         }
     }
 }
 
 /// The parameters for starting an engine.
-pub struct LaunchOptions<'a> {
+pub struct EngineLaunchOptions<'a> {
     /// The program that supervises the engine.
-    pub guard: &'a SupervisorProgram,
+    pub guard: &'a EngineGuardProgram,
     /// The OS account that the engine runs as.
-    pub account: &'a EngineAccount,
+    pub account: &'a EngineOsAccount,
     /// The engine's folder.
     pub folder: &'a EngineFolder,
     /// The program and its arguments.
@@ -84,24 +84,24 @@ pub struct LaunchOptions<'a> {
     /// The signal for a graceful shutdown.
     pub stop: Signal,
     /// The file system that the engine sees.
-    pub view: MountView,
+    pub view: EngineMountSpec,
 }
 
 /// A started engine process of any kind, under its supervisor.
 #[derive(Debug)]
 pub struct EngineProcess {
     pid: Option<u32>,
-    pipe: SupervisorPipe,
-    log: LogTail,
+    pipe: EngineGuardPipe,
+    log: EngineStartupLog,
     data: PathBuf,
     listen: SocketAddr,
     stop: Signal,
-    exit: watch::Receiver<Option<ExitKind>>,
+    exit: watch::Receiver<Option<EngineExitKind>>,
     stop_requested: Arc<AtomicBool>,
     is_hung: Arc<AtomicBool>,
     /// Has a further reference while the node itself keeps the engine paused.
     pauses: Arc<()>,
-    unlimited: Option<NoLimitsReason>,
+    unlimited: Option<CgroupUnavailableReason>,
     group: Option<PathBuf>,
     started: Instant,
 }
@@ -113,13 +113,13 @@ impl EngineProcess {
     /// # Errors
     /// [`EngineError::AlreadyServed`]; [`EngineError::ExitedEarly`] when the program could not be started at all;
     /// [`EngineError::Io`].
-    pub async fn launch(launch: LaunchOptions<'_>) -> Result<EngineProcess, EngineError> {
-        let LaunchOptions {
+    pub async fn launch(launch: EngineLaunchOptions<'_>) -> Result<EngineProcess, EngineError> {
+        let EngineLaunchOptions {
             data, listen, stop, ..
         } = launch;
         let (group, unlimited) = cgroup::prepare(&launch.folder.short_name(), launch.limits);
-        let (output, log) = LogTail::open(&launch.log, launch.account)?;
-        let command = SupervisedCommand {
+        let (output, log) = EngineStartupLog::open(&launch.log, launch.account)?;
+        let command = GuardedCommand {
             guard: launch.guard,
             account: launch.account,
             command: launch.command,
@@ -136,8 +136,8 @@ impl EngineProcess {
         )))?;
         if guarded.engine_pid.is_none() {
             return Err(match guarded.wait().await {
-                SupervisorExit::Locked => EngineError::AlreadyServed { data },
-                exit @ (SupervisorExit::LeaseLapsed | SupervisorExit::NodeGone) => {
+                GuardedEngineExit::Locked => EngineError::AlreadyServed { data },
+                exit @ (GuardedEngineExit::LeaseLapsed | GuardedEngineExit::NodeGone) => {
                     EngineError::NotRunning {
                         detail: exit.to_string(),
                     }
@@ -157,14 +157,14 @@ impl EngineProcess {
         let its_group = group.clone();
         tokio::spawn(async move {
             let guard_exit = wait.wait().await;
-            if guard_exit == SupervisorExit::GuardLost {
+            if guard_exit == GuardedEngineExit::GuardLost {
                 let _ = stray_processes::sweep(&its_data).await;
             }
             if let Some(group) = its_group {
                 cgroup::remove(&group);
             }
             let kind = if was_hung.load(Ordering::SeqCst) {
-                ExitKind::Crashed {
+                EngineExitKind::Crashed {
                     exit: String::from("it was hung, and was killed"),
                     log_tail: its_log.read(),
                 }
@@ -199,7 +199,7 @@ impl EngineProcess {
 
     /// Why the engine's CPU and memory limits are not enforced; `None` if they are.
     #[must_use]
-    pub fn unlimited(&self) -> Option<&NoLimitsReason> {
+    pub fn unlimited(&self) -> Option<&CgroupUnavailableReason> {
         self.unlimited.as_ref()
     }
 
@@ -236,14 +236,14 @@ impl EngineProcess {
 
     /// How the engine ended; `None` while it runs.
     #[must_use]
-    pub fn exit(&self) -> Option<ExitKind> {
+    pub fn exit(&self) -> Option<EngineExitKind> {
         self.exit.borrow().clone()
     }
 
     /// Waits for the engine's end: then no process of it is left.
-    pub async fn exited(&self) -> ExitKind {
+    pub async fn exited(&self) -> EngineExitKind {
         let mut exit = self.exit.clone();
-        let lost = || ExitKind::Crashed {
+        let lost = || EngineExitKind::Crashed {
             exit: String::from("the task that watched it ended"),
             log_tail: String::new(),
         };
@@ -268,12 +268,16 @@ impl EngineProcess {
     ///
     /// # Errors
     /// [`EngineError::Timeout`] when it has not ended `within`: kill it, or wait on.
-    pub async fn stop(&self, within: Duration) -> Result<ExitKind, EngineError> {
+    pub async fn stop(&self, within: Duration) -> Result<EngineExitKind, EngineError> {
         self.stop_by(self.stop, within).await
     }
 
     /// As [`EngineProcess::stop`], by another signal.
-    pub async fn stop_by(&self, signal: Signal, within: Duration) -> Result<ExitKind, EngineError> {
+    pub async fn stop_by(
+        &self,
+        signal: Signal,
+        within: Duration,
+    ) -> Result<EngineExitKind, EngineError> {
         self.stop_requested.store(true, Ordering::SeqCst);
         self.pipe.signal(signal);
         let ended = tokio::time::timeout(within, self.exited());
@@ -284,7 +288,7 @@ impl EngineProcess {
     }
 
     /// Kills the engine with all its processes and waits until they are gone.
-    pub async fn kill(&self) -> ExitKind {
+    pub async fn kill(&self) -> EngineExitKind {
         self.pipe.kill();
         self.exited().await
     }
@@ -332,9 +336,9 @@ impl EngineProcess {
 
     /// Chooses the error for an engine that exited before serving. Callers blame [`EngineError::ExitedEarly`] on parameters or
     /// data, so an engine that its supervisor killed is reported only as not running.
-    pub fn explain_end(&self, kind: &ExitKind) -> EngineError {
+    pub fn explain_end(&self, kind: &EngineExitKind) -> EngineError {
         match kind {
-            ExitKind::Crashed { .. } | ExitKind::NoSpace(_) => {
+            EngineExitKind::Crashed { .. } | EngineExitKind::NoSpace(_) => {
                 self.log.explain(kind.to_string(), &self.data, self.listen)
             }
             _ => EngineError::NotRunning {
@@ -354,15 +358,19 @@ impl EngineProcess {
     }
 }
 
-fn exit_kind(exit: SupervisorExit, stop_requested: bool, log: &LogTail) -> ExitKind {
+fn exit_kind(
+    exit: GuardedEngineExit,
+    stop_requested: bool,
+    log: &EngineStartupLog,
+) -> EngineExitKind {
     match exit {
-        SupervisorExit::LeaseLapsed => ExitKind::LeaseLapsed,
-        SupervisorExit::NodeGone => ExitKind::NodeGone,
-        SupervisorExit::Killed => ExitKind::Killed,
-        SupervisorExit::Ended(_) if stop_requested => ExitKind::Stopped,
+        GuardedEngineExit::LeaseLapsed => EngineExitKind::LeaseLapsed,
+        GuardedEngineExit::NodeGone => EngineExitKind::NodeGone,
+        GuardedEngineExit::Killed => EngineExitKind::Killed,
+        GuardedEngineExit::Ended(_) if stop_requested => EngineExitKind::Stopped,
         other => match log.no_space() {
-            Some(line) => ExitKind::NoSpace(line),
-            None => ExitKind::Crashed {
+            Some(line) => EngineExitKind::NoSpace(line),
+            None => EngineExitKind::Crashed {
                 exit: other.to_string(),
                 log_tail: log.read(),
             },

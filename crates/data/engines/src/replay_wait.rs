@@ -4,20 +4,20 @@ use std::fmt;
 
 /// A reason why a replica's replay is waiting. Users cause these waits, and can end them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReplayWait {
+pub enum ReplayWaitReason {
     /// A session on the replica holds a lock or a snapshot that conflicts with the change to replay.
     Session,
     /// The replica has a configured apply delay.
     Delay,
 }
 
-impl fmt::Display for ReplayWait {
+impl fmt::Display for ReplayWaitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            ReplayWait::Session => {
+            ReplayWaitReason::Session => {
                 "replication waits for a query or an open transaction on this copy"
             }
-            ReplayWait::Delay => "replication waits for its configured delay",
+            ReplayWaitReason::Delay => "replication waits for its configured delay",
         })
     }
 }

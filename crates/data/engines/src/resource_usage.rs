@@ -5,7 +5,7 @@ use std::{fs, io};
 
 use nix::unistd::Pid;
 
-use crate::supervisor::process_tree::descendants;
+use crate::guard::process_tree::descendants;
 
 /// Linux reports times in hundredths of a second on every architecture.
 const TICKS_PER_S: f64 = 100.0;
@@ -23,7 +23,7 @@ pub struct EngineResourceUsage {
 
 /// The CPUs and memory of this host, or of its container if that has less.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct HostUsage {
+pub struct HostCapacity {
     /// The number of CPUs that Quorate may use.
     pub cpus: f64,
     /// The total memory of the host or its container, in bytes.
@@ -43,15 +43,15 @@ fn bytes(text: &str, field: &str) -> f64 {
     kib.unwrap_or(0.0) * 1_024.0
 }
 
-impl HostUsage {
+impl HostCapacity {
     /// Measures the host's current CPU count and memory.
     ///
     /// # Errors
     /// When `/proc` cannot be read.
-    pub fn read() -> io::Result<HostUsage> {
+    pub fn read() -> io::Result<HostCapacity> {
         let memory = fs::read_to_string("/proc/meminfo")?;
         let cpus = std::thread::available_parallelism()?.get() as f64;
-        let mut usage = HostUsage {
+        let mut usage = HostCapacity {
             cpus,
             memory_bytes: bytes(&memory, "MemTotal:"),
             available_bytes: bytes(&memory, "MemAvailable:"),
@@ -140,7 +140,7 @@ mod tests {
             fs::write(group.join("memory.max"), limit).unwrap();
             fs::write(group.join("memory.stat"), format!("anon {used}")).unwrap();
         }
-        let host = |memory_bytes, available_bytes| HostUsage {
+        let host = |memory_bytes, available_bytes| HostCapacity {
             cpus: 2.0,
             memory_bytes,
             available_bytes,

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
-use crate::Cutover;
+use crate::CutoverOperations;
 use crate::SessionMonitor;
 use crate::{
-    ArchivedLogPosition, ChecksumCursor, EngineError, EngineProcess, ExitKind, LogRanges,
-    SettingsApplyStatus, TableChecksums,
+    ArchivedLogPosition, ChecksumCursor, EngineError, EngineExitKind, EngineProcess,
+    NewLogFileRanges, ParameterApplyResult, TableChecksumPass,
 };
 
 /// How a server is to stop.
@@ -24,7 +24,7 @@ pub enum StopMode {
 
 /// The size of a server's temporary files.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct TemporaryFiles {
+pub struct TemporaryFileUsage {
     /// The size of the temporary files that are freed when their database sessions end.
     pub session_bytes: u64,
     /// Bytes of InnoDB's shared temporary tablespace, which only a restart shrinks.
@@ -51,11 +51,11 @@ pub struct ServerActivityStats {
     /// The cumulative number of pages that the database server has read.
     pub reads: f64,
     /// The count and total duration of the disk reads that the engine timed.
-    pub read_time: Option<IoTime>,
+    pub read_time: Option<DiskIoCounters>,
     /// The cumulative number of pages that the database server has written.
     pub writes: Option<f64>,
     /// The count and total duration of the disk writes that the engine timed.
-    pub write_time: Option<IoTime>,
+    pub write_time: Option<DiskIoCounters>,
     /// Total bytes received over all connections.
     pub received_bytes: Option<f64>,
     /// Total bytes sent over all connections.
@@ -70,7 +70,7 @@ pub struct ServerActivityStats {
 
 /// The cumulative count and duration of disk reads, or of disk writes.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct IoTime {
+pub struct DiskIoCounters {
     /// The cumulative number of timed disk reads or writes.
     pub operations: f64,
     /// The cumulative duration of the timed disk reads or writes.
@@ -79,7 +79,7 @@ pub struct IoTime {
 
 /// The size of a server's transaction log. Each engine has some of the figures.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct LogUsage {
+pub struct TransactionLogUsage {
     /// The binary log on disk.
     pub binlog_bytes: Option<f64>,
     /// The size of PostgreSQL's WAL on disk, in bytes.
@@ -102,7 +102,7 @@ pub trait SqlServer: Any + Send + Sync {
     async fn monitor_sessions(&self) -> Result<Box<dyn SessionMonitor>, EngineError>;
 
     /// The server's switchover operations.
-    fn cutover(&self) -> &dyn Cutover;
+    fn cutover(&self) -> &dyn CutoverOperations;
 
     /// The address on which the server listens.
     async fn address(&self) -> SocketAddr;
@@ -111,13 +111,13 @@ pub trait SqlServer: Any + Send + Sync {
     async fn wait_ready(&self, within: Duration) -> Result<(), EngineError>;
 
     /// Stops the database server in the given `mode`, with the timeout `within`.
-    async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError>;
+    async fn stop(&self, mode: StopMode, within: Duration) -> Result<EngineExitKind, EngineError>;
 
     /// Makes the server reload its TLS certificates. Open connections are unaffected.
     async fn reload_certificates(&self) -> Result<(), EngineError>;
 
     /// Reports which parameters are pending a restart, refused, or without effect.
-    async fn settings_taken(&self) -> Result<SettingsApplyStatus, EngineError>;
+    async fn settings_taken(&self) -> Result<ParameterApplyResult, EngineError>;
 
     /// Migrates the database accounts and objects that an earlier Quorate release created.
     async fn keep_up(&self, master_user: &str) -> Result<(), EngineError>;
@@ -144,17 +144,18 @@ pub trait SqlServer: Any + Send + Sync {
     async fn flushed_position(&self) -> Result<Option<u64>, EngineError>;
 
     /// The last whole transaction in the relay log, of an engine that has one, while it follows a source.
-    async fn received_transaction(&self)
-    -> Result<Option<crate::ReceivedTransaction>, EngineError>;
+    async fn received_transaction(
+        &self,
+    ) -> Result<Option<crate::LastRelayLogTransaction>, EngineError>;
 
     /// Reads the server's activity statistics.
     async fn activity(&self) -> Result<ServerActivityStats, EngineError>;
 
     /// Measures the size of the server's WAL or binlog.
-    async fn log_usage(&self) -> Result<LogUsage, EngineError>;
+    async fn log_usage(&self) -> Result<TransactionLogUsage, EngineError>;
 
     /// Measures the temporary files of all sessions.
-    async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError>;
+    async fn temporary_files(&self) -> Result<TemporaryFileUsage, EngineError>;
 
     /// Ends clients' sessions to bring their temporary files down to `bytes_max`. Returns how many it ended.
     ///
@@ -193,7 +194,7 @@ pub trait SqlServer: Any + Send + Sync {
         &self,
         from: Option<ChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksums, EngineError>;
+    ) -> Result<TableChecksumPass, EngineError>;
 
     /// An opaque token that changes whenever a transaction ends. `copy` identifies the server's copy of the data.
     async fn ended(&self, copy: &str) -> Result<String, EngineError>;
@@ -208,7 +209,7 @@ pub trait SqlServer: Any + Send + Sync {
         after: &ArchivedLogPosition,
         end: &ArchivedLogPosition,
         bytes_max: u64,
-    ) -> Result<LogRanges<ArchivedLogPosition>, EngineError>;
+    ) -> Result<NewLogFileRanges<ArchivedLogPosition>, EngineError>;
 
     /// Allows the server to delete its WAL or binlog up to the archived position.
     async fn release_archived(&self, archived: &ArchivedLogPosition) -> Result<(), EngineError>;

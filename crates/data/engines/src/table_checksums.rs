@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 /// The table checksums that were computed in one pass, all under the same database snapshot.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TableChecksums {
+pub struct TableChecksumPass {
     /// The transactions visible in the snapshot, in the engine's notation.
     pub seen: String,
     /// The checksum queries that ran, with their results.
-    pub parts: Vec<ChecksumQuery>,
+    pub parts: Vec<ChecksumQueryResult>,
     /// Tables that could not be read, as they were locked or took too long.
     pub unread: BTreeSet<String>,
     /// Whether this checksum pass began with the database's first table, instead of where an earlier pass stopped.
@@ -24,7 +24,7 @@ pub struct TableChecksums {
 
 /// One checksum query and its result. It covers a range of a table's rows, or the table's storage engine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ChecksumQuery {
+pub struct ChecksumQueryResult {
     /// The database's name.
     pub database: String,
     /// The table's name.
@@ -62,13 +62,13 @@ pub struct ChecksumComparison {
     pub is_complete: bool,
 }
 
-impl ChecksumQuery {
+impl ChecksumQueryResult {
     fn name(&self) -> String {
         format!("{}.{}", self.database, self.table)
     }
 }
 
-impl TableChecksums {
+impl TableChecksumPass {
     /// Compares these checksums with a restored database's results for the same queries. `answers` has one result for each query,
     /// or none where the restored server rejected it.
     pub fn compare(&self, answers: &[Option<String>]) -> ChecksumComparison {
@@ -82,7 +82,7 @@ impl TableChecksums {
                 false => left_out.insert(part.name()),
             };
         }
-        let all: BTreeSet<String> = self.parts.iter().map(ChecksumQuery::name).collect();
+        let all: BTreeSet<String> = self.parts.iter().map(ChecksumQueryResult::name).collect();
         let is_equal = |name: &&String| !different.contains(*name) && !left_out.contains(*name);
         ChecksumComparison {
             equal: all.iter().filter(is_equal).count(),
@@ -93,7 +93,7 @@ impl TableChecksums {
     }
 
     /// Marks the checksum queries whose results a correct restore need not reproduce.
-    pub fn mark_unreliable(&mut self, is_doubtful: impl Fn(&ChecksumQuery) -> bool) {
+    pub fn mark_unreliable(&mut self, is_doubtful: impl Fn(&ChecksumQueryResult) -> bool) {
         for part in &mut self.parts {
             part.is_certain &= !is_doubtful(part);
         }
@@ -106,20 +106,20 @@ mod tests {
 
     #[test]
     fn only_a_certain_part_makes_a_table_differ() {
-        let part = |table: &str| ChecksumQuery {
+        let part = |table: &str| ChecksumQueryResult {
             database: String::from("shop"),
             table: table.to_owned(),
             query: String::new(),
             answer: String::from("1"),
             is_certain: true,
         };
-        let mut sums = TableChecksums {
+        let mut sums = TableChecksumPass {
             parts: ["same", "late", "late", "gone", "busy", "idle"]
                 .map(part)
                 .into(),
             unread: BTreeSet::from([String::from("shop.locked")]),
             is_from_start: true,
-            ..TableChecksums::default()
+            ..TableChecksumPass::default()
         };
         sums.mark_unreliable(|part| ["busy", "idle"].contains(&&*part.table));
         let answers = [Some("1"), Some("1"), Some("2"), None, Some("2"), Some("1")];

@@ -7,7 +7,7 @@ use nix::unistd::Pid;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 
-use crate::supervisor::process_tree::descendants;
+use crate::guard::process_tree::descendants;
 
 /// The scheduler's states of an engine's threads, at one moment.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

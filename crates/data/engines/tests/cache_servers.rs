@@ -9,18 +9,18 @@ use std::net::SocketAddr;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
+use quorate_engines::guard::EngineGuardProgram;
 use quorate_engines::memcached::{MemcachedConfig, MemcachedEnvironment, MemcachedServer};
 use quorate_engines::redis::{
-    ClientAclUser, RedisAclUsers, RedisConfig, RedisEnvironment, RedisPaths, RedisServer, RedisTls,
-    RunningRedis,
+    ClientAclUser, RedisAclUsers, RedisConfig, RedisEnvironment, RedisPaths, RedisServer,
+    RedisTlsMode, RunningRedis,
 };
 use quorate_engines::sentinel::{
     DOWN_AFTER_MS, RunningSentinel, SentinelConfig, SentinelMonitorSettings, SentinelServer,
     sentinel_id,
 };
-use quorate_engines::supervisor::SupervisorProgram;
 use quorate_engines::{
-    CgroupLimits, EngineAccount, EngineError, ExitKind, find_memcached, find_redis,
+    CgroupLimits, EngineError, EngineExitKind, EngineOsAccount, find_memcached, find_redis,
 };
 
 use crate::bed::{READY, ServerFixture, free_port};
@@ -36,8 +36,8 @@ fn host() -> RedisEnvironment {
         install: find_redis(&[])
             .expect("these tests need redis-server")
             .remove(0),
-        account: EngineAccount::resolve(None).unwrap(),
-        guard: SupervisorProgram::new(harness(), ["guard".into()]),
+        account: EngineOsAccount::resolve(None).unwrap(),
+        guard: EngineGuardProgram::new(harness(), ["guard".into()]),
     }
 }
 
@@ -55,13 +55,13 @@ fn server(bed: &ServerFixture, name: &str) -> TestRedisServer {
         paths,
         config: RedisConfig {
             listen: SocketAddr::from(([127, 0, 0, 1], free_port())),
-            tls: RedisTls::Off,
+            tls: RedisTlsMode::Off,
             primary: None,
             cluster: None,
             hides_config: true,
             inner_password: INNER.to_owned(),
             parameters: vec![("maxmemory".to_owned(), "64mb".to_owned())],
-            extras: quorate_engines::redis::RedisFeatures::default(),
+            extras: quorate_engines::redis::RedisOptionalFeatures::default(),
         },
     }
 }
@@ -169,7 +169,7 @@ async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data(
     assert_eq!(said(&cli(two.config.listen, &["SET", "k", "w"])), "OK");
     assert_eq!(
         second.process().stop(READY).await.unwrap(),
-        ExitKind::Stopped
+        EngineExitKind::Stopped
     );
     two.config.primary = None;
     let second = start(&two).await;
@@ -178,7 +178,7 @@ async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data(
         Err(EngineError::AlreadyServed { .. }) => {}
         other => panic!("a second server on one folder: {other:?}"),
     }
-    assert_eq!(second.process().kill().await, ExitKind::Killed);
+    assert_eq!(second.process().kill().await, EngineExitKind::Killed);
     let arguments =
         std::fs::read_to_string(format!("/proc/{}/cmdline", first.process().pid().unwrap()));
     assert!(!arguments.unwrap().contains(INNER));
@@ -231,7 +231,7 @@ async fn a_group_with_transit_encryption_talks_tls_alone_for_replication_too() {
     let mut two = server(&bed, "two");
     two.config.primary = Some(one.config.listen);
     for server in [&mut one, &mut two] {
-        server.config.tls = RedisTls::Only;
+        server.config.tls = RedisTlsMode::Only;
         let account = host().account;
         server.paths.prepare(&account).unwrap();
         server
@@ -271,7 +271,7 @@ async fn sentinel_at(bed: &ServerFixture, number: u8, port: u16) -> RunningSenti
     let config = SentinelConfig {
         identity: identity(number),
         listen: SocketAddr::from(([127, 0, 0, 1], port)),
-        tls: RedisTls::Off,
+        tls: RedisTlsMode::Off,
         inner_password: String::from("between-sentinels"),
         client_password: String::from("for-clients"),
         epoch: 0,
@@ -304,7 +304,7 @@ async fn three_sentinels_promote_the_replica_of_a_killed_primary() {
         watch_impatiently(&sentinel, &watching).await;
         let master = sentinel.client().watched().await.unwrap().remove(0);
         for (other, port) in places.iter().filter(|(other, _)| *other != number) {
-            let id = sentinel_id(&identity(*other), RedisTls::Off);
+            let id = sentinel_id(&identity(*other), RedisTlsMode::Off);
             let at = SocketAddr::from(([127, 0, 0, 1], *port));
             sentinel.client().introduce(&master, &id, at).await.unwrap();
         }
@@ -365,7 +365,7 @@ async fn a_sentinel_that_came_after_the_primary_was_gone_votes_once_it_is_introd
     watch_impatiently(&late, &watching).await;
     let master = early.client().watched().await.unwrap().remove(0);
     assert_eq!(master.other_sentinels, 0, "nothing has told it of another");
-    let id = sentinel_id(&identity(2), RedisTls::Off);
+    let id = sentinel_id(&identity(2), RedisTlsMode::Off);
     let at = SocketAddr::from(([127, 0, 0, 1], port));
     early.client().introduce(&master, &id, at).await.unwrap();
     until("the two elect the replica", async || {
@@ -382,8 +382,8 @@ async fn memcached_answers_and_ends_with_its_owner() {
         install: find_memcached(&[])
             .expect("this test needs memcached")
             .remove(0),
-        account: EngineAccount::resolve(None).unwrap(),
-        guard: SupervisorProgram::new(harness(), ["guard".into()]),
+        account: EngineOsAccount::resolve(None).unwrap(),
+        guard: EngineGuardProgram::new(harness(), ["guard".into()]),
     };
     let server = MemcachedServer::new(host, &bed.root().join("m")).unwrap();
     let mut config = MemcachedConfig {
@@ -398,7 +398,7 @@ async fn memcached_answers_and_ends_with_its_owner() {
     let taken = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     assert_eq!(
         running.process().stop(READY).await.unwrap(),
-        ExitKind::Stopped
+        EngineExitKind::Stopped
     );
     config.listen = taken.local_addr().unwrap();
     match server.start(&config, READY).await {

@@ -8,10 +8,10 @@ mod digest_reader;
 mod error;
 mod oci_archive;
 mod registry;
-mod tree;
 mod unpack;
+mod unpack_folder;
 
 pub use error::ImageError;
 pub use oci_archive::open_archive;
 pub use registry::{RegistrySettings, pull};
-pub use unpack::{Image, PullProgress, unpack};
+pub use unpack::{LocalContainerImage, PullProgress, unpack};

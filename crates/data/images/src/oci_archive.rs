@@ -13,7 +13,7 @@ use tar::Archive;
 
 use crate::digest_reader::{DigestReader, hex_of};
 use crate::error::ImageError;
-use crate::unpack::{Image, LayerLocation};
+use crate::unpack::{LayerLocation, LocalContainerImage};
 
 const INDEX: &str = "index.json";
 /// Maximum size of a container image index or manifest. Real ones take a few kilobytes.
@@ -27,7 +27,7 @@ const NAMES: [&str; 2] = [
 ];
 
 /// An index of the files in a container image archive, which is read in place: name, offset and length.
-struct OciArchiveIndex<'a> {
+struct OciArchiveFileIndex<'a> {
     path: &'a Path,
     files: BTreeMap<PathBuf, (u64, u64)>,
 }
@@ -37,8 +37,8 @@ struct OciArchiveIndex<'a> {
 ///
 /// # Errors
 /// [`ImageError::Archive`] when the archive has no matching image, or several; [`ImageError::Damaged`], [`ImageError::Io`].
-pub fn open_archive(path: &Path) -> Result<Image, ImageError> {
-    let contents = OciArchiveIndex::read(path)?;
+pub fn open_archive(path: &Path) -> Result<LocalContainerImage, ImageError> {
+    let contents = OciArchiveFileIndex::read(path)?;
     let (at, length) = contents.place(INDEX)?;
     let index = contents.bytes(at, length)?;
     let mut images = Vec::new();
@@ -61,11 +61,11 @@ pub fn open_archive(path: &Path) -> Result<Image, ImageError> {
     }
 }
 
-impl OciArchiveIndex<'_> {
-    fn read(path: &Path) -> Result<OciArchiveIndex<'_>, ImageError> {
+impl OciArchiveFileIndex<'_> {
+    fn read(path: &Path) -> Result<OciArchiveFileIndex<'_>, ImageError> {
         let failed = || ImageError::io(format!("read {}", path.display()));
         let file = File::open(path).map_err(failed())?;
-        let mut contents = OciArchiveIndex {
+        let mut contents = OciArchiveFileIndex {
             path,
             files: BTreeMap::new(),
         };
@@ -124,7 +124,7 @@ impl OciArchiveIndex<'_> {
         list: &[u8],
         above: &str,
         depth: u32,
-        images: &mut Vec<Image>,
+        images: &mut Vec<LocalContainerImage>,
         others: &mut Vec<String>,
     ) -> Result<(), ImageError> {
         let list: OciImageIndex = parse(list)?;
@@ -160,7 +160,7 @@ impl OciArchiveIndex<'_> {
         name: &str,
         digest: &str,
         manifest: &OciImageManifest,
-    ) -> Result<Image, ImageError> {
+    ) -> Result<LocalContainerImage, ImageError> {
         let layer = |digest: &String| {
             let (offset, size) = self.blob(digest)?;
             Ok(LayerLocation {
@@ -174,7 +174,7 @@ impl OciArchiveIndex<'_> {
             .layers
             .iter()
             .map(|described| layer(&described.digest));
-        Ok(Image {
+        Ok(LocalContainerImage {
             name: name.to_owned(),
             digest: digest.to_owned(),
             layers: layers.collect::<Result<_, ImageError>>()?,

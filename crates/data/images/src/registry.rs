@@ -17,7 +17,7 @@ use quorate_base::Backoff;
 
 use crate::digest_reader::hex_of;
 use crate::error::ImageError;
-use crate::unpack::{Image, LayerLocation, PullProgress};
+use crate::unpack::{LayerLocation, LocalContainerImage, PullProgress};
 
 /// Timeout for a container registry that sends nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -44,7 +44,7 @@ pub async fn pull(
     name: &str,
     folder: &Path,
     progress: &mut (dyn FnMut(PullProgress) + Send),
-) -> Result<Image, ImageError> {
+) -> Result<LocalContainerImage, ImageError> {
     let image = reference(registry, name)?;
     quorate_tls::install_provider();
     let client = Client::try_from(ClientConfig {
@@ -88,7 +88,7 @@ pub async fn pull(
         download.finish(&mut fetched).await?;
         layers.push(layer);
     }
-    Ok(Image {
+    Ok(LocalContainerImage {
         name: image.to_string(),
         digest,
         layers,

@@ -9,11 +9,11 @@ use oci_client::manifest::OciDescriptor;
 
 use crate::digest_reader::DigestReader;
 use crate::error::ImageError;
-use crate::tree::UnpackFolder;
+use crate::unpack_folder::UnpackFolder;
 
 /// A container image whose layers are on this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Image {
+pub struct LocalContainerImage {
     /// The container image's name, as in `docker.io/library/postgres:17.4`; empty if unknown.
     pub name: String,
     /// The digest of the container image's manifest, which lists its layers' digests.
@@ -79,7 +79,7 @@ impl LayerLocation {
 /// [`ImageError::Damaged`] when a layer is not what its digest says, or has entries that would escape the folder;
 /// [`ImageError::Io`].
 pub fn unpack(
-    image: &Image,
+    image: &LocalContainerImage,
     folder: &Path,
     progress: &mut dyn FnMut(PullProgress),
 ) -> Result<(), ImageError> {

@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::page_scrubber::{BadPage, PageFault, is_zero};
+use crate::page_scrubber::{BadPage, PageDamageKind, is_zero};
 
 const PAGE_BYTES: usize = 8_192;
 const TABLES: [&str; 9] = [
@@ -31,7 +31,7 @@ pub fn bad_system_tables(data: &Path) -> Vec<BadPage> {
         let first_bad = || first_bad_page(&fs::read(data.join(&file)).ok()?);
         // A running server may have been writing the page.
         let page = first_bad().filter(|page| first_bad() == Some(*page))?;
-        let fault = PageFault::Checksum;
+        let fault = PageDamageKind::Checksum;
         Some(BadPage { file, page, fault })
     };
     TABLES.into_iter().filter_map(check).collect()

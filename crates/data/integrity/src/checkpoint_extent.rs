@@ -10,8 +10,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::page_scrubber::{BadPage, PageFault, files_below};
-use crate::page_versions::{Checkpoint, commits_in, is_status_file, logged_files, position_of};
+use crate::lost_pages::{
+    PostgresCheckpoint, commits_in, is_status_file, logged_files, position_of,
+};
+use crate::page_scrubber::{BadPage, PageDamageKind, files_below};
 use crate::postgres_pages::PAGE_BYTES;
 
 pub(crate) const PREPARED_FOLDER: &str = "pg_twophase";
@@ -22,7 +24,7 @@ const SHARED_FOLDER: &str = "global";
 
 /// A page that the checkpoint has written, near the end of its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct DurablePage {
+struct CheckpointedTailPage {
     number: u64,
     position: u64,
     /// The file's time of change when the page was read, in nanoseconds.
@@ -31,11 +33,11 @@ struct DurablePage {
 
 /// The durable extent of a data folder's files at one checkpoint.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CheckpointExtent {
+pub struct CheckpointDataExtent {
     /// Where the checkpoint's recovery would begin.
     pub redo: u64,
     oldest_running: u32,
-    pages: BTreeMap<PathBuf, DurablePage>,
+    pages: BTreeMap<PathBuf, CheckpointedTailPage>,
     /// The number of commits in each file of `pg_xact`.
     commits: BTreeMap<PathBuf, usize>,
     /// The folders of the databases.
@@ -80,9 +82,13 @@ fn read_position(file: &File, page: u64) -> io::Result<u64> {
     Ok(position_of(&head))
 }
 
-impl DurablePage {
+impl CheckpointedTailPage {
     /// Searches back from the file's end in growing steps. Pages that were changed after `redo` need not be on the disk yet.
-    fn find(path: &Path, redo: u64, known: Option<DurablePage>) -> io::Result<Option<DurablePage>> {
+    fn find(
+        path: &Path,
+        redo: u64,
+        known: Option<CheckpointedTailPage>,
+    ) -> io::Result<Option<CheckpointedTailPage>> {
         let found = fs::symlink_metadata(path)?;
         let changed_at = found.mtime() * 1_000_000_000 + found.mtime_nsec();
         let pages = found.len() / PAGE_BYTES as u64;
@@ -94,7 +100,7 @@ impl DurablePage {
             let number = pages.saturating_sub(back);
             let position = read_position(&file, number)?;
             if (1..=redo).contains(&position) {
-                return Ok(Some(DurablePage {
+                return Ok(Some(CheckpointedTailPage {
                     number,
                     position,
                     changed_at,
@@ -145,7 +151,7 @@ fn bad_map_of(data: &Path, folder: &Path) -> io::Result<Option<PathBuf>> {
     Ok((!is_summed_at(4) && !is_summed_at(8)).then_some(file))
 }
 
-impl CheckpointExtent {
+impl CheckpointDataExtent {
     /// The extent at a later checkpoint, which is complete. Blocks.
     ///
     /// Every transaction from before the checkpoint must be ended or prepared. It could else have files that are not synced yet, or
@@ -153,14 +159,18 @@ impl CheckpointExtent {
     ///
     /// # Errors
     /// If a file cannot be read.
-    pub fn advanced(&self, data: &Path, checkpoint: Checkpoint) -> io::Result<CheckpointExtent> {
-        let mut next = CheckpointExtent {
+    pub fn advanced(
+        &self,
+        data: &Path,
+        checkpoint: PostgresCheckpoint,
+    ) -> io::Result<CheckpointDataExtent> {
+        let mut next = CheckpointDataExtent {
             redo: checkpoint.redo,
             oldest_running: checkpoint.oldest_running,
             prepared: files_below(data, Path::new(PREPARED_FOLDER), 0)?
                 .into_iter()
                 .collect(),
-            ..CheckpointExtent::default()
+            ..CheckpointDataExtent::default()
         };
         let mut folders = BTreeSet::new();
         for file in logged_files(data)? {
@@ -169,7 +179,7 @@ impl CheckpointExtent {
                 next.commits.extend(commits.map(|commits| (file, commits)));
                 continue;
             }
-            let page = DurablePage::find(
+            let page = CheckpointedTailPage::find(
                 &data.join(&file),
                 checkpoint.redo,
                 self.pages.get(&file).copied(),
@@ -191,7 +201,7 @@ impl CheckpointExtent {
         Ok(next)
     }
 
-    /// The files that lack something of this extent. The WAL since may account for that: see [`WalRemovalSearch`](crate::WalRemovalSearch).
+    /// The files that lack something of this extent. The WAL since may account for that: see [`DroppedFileWalSearch`](crate::DroppedFileWalSearch).
     /// Blocks.
     ///
     /// # Errors
@@ -226,7 +236,7 @@ impl CheckpointExtent {
         let bad = |(file, page)| BadPage {
             file,
             page,
-            fault: PageFault::Lost,
+            fault: PageDamageKind::Lost,
         };
         Ok(lost.into_iter().map(bad).collect())
     }
@@ -237,7 +247,7 @@ mod tests {
     use super::*;
 
     const TABLE: &str = "base/5/16400";
-    const CHECKPOINT: Checkpoint = Checkpoint {
+    const CHECKPOINT: PostgresCheckpoint = PostgresCheckpoint {
         redo: 100,
         oldest_running: 6,
     };
@@ -253,7 +263,7 @@ mod tests {
     }
 
     /// A table whose last two pages are not durable yet, and eight commits of which six count.
-    fn folder() -> (tempfile::TempDir, CheckpointExtent) {
+    fn folder() -> (tempfile::TempDir, CheckpointDataExtent) {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path();
         fs::create_dir_all(data.join("base/5")).unwrap();
@@ -267,13 +277,13 @@ mod tests {
             fs::write(data.join(folder).join(MAP_FILE), &map).unwrap();
         }
         write_table(data, &[10, 20, 30, 110, 0]);
-        let extent = CheckpointExtent::default()
+        let extent = CheckpointDataExtent::default()
             .advanced(data, CHECKPOINT)
             .unwrap();
         (folder, extent)
     }
 
-    fn lost(extent: &CheckpointExtent, data: &Path, check: ExtentCheckDepth) -> Vec<PathBuf> {
+    fn lost(extent: &CheckpointDataExtent, data: &Path, check: ExtentCheckDepth) -> Vec<PathBuf> {
         let lost = extent.losses(data, check).unwrap();
         lost.into_iter().map(|bad| bad.file).collect()
     }

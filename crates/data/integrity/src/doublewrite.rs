@@ -6,12 +6,12 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use crate::innodb_page_lsns::InnodbPageHeader;
 use crate::innodb_pages::{PAGE_BYTES, passes_crc32};
-use crate::innodb_versions::PageHeader;
 use crate::redo::mysql_checkpoint;
 
 /// The pages that their tables must have, in this version or a later one: recovery would not bring them back. Blocks.
-pub(crate) fn checkpointed_pages(data: &Path) -> io::Result<Vec<PageHeader>> {
+pub(crate) fn checkpointed_pages(data: &Path) -> io::Result<Vec<InnodbPageHeader>> {
     // First, as a running server moves it on.
     let Some(checkpoint) = mysql_checkpoint(data)? else {
         return Ok(Vec::new());
@@ -24,7 +24,7 @@ pub(crate) fn checkpointed_pages(data: &Path) -> io::Result<Vec<PageHeader>> {
             let bytes = fs::read(data.join(&*name))?;
             let pages = bytes.as_chunks::<PAGE_BYTES>().0.iter();
             let intact = pages.filter(|page| passes_crc32(*page));
-            found.extend(intact.map(|page| PageHeader::of(page)));
+            found.extend(intact.map(|page| InnodbPageHeader::of(page)));
         }
     }
     found.retain(|page| page.position <= checkpoint);

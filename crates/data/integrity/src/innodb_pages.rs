@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::log_scan::{big_endian, ends_with_checksum};
-use crate::page_scrubber::{PageCheck, PageFormat, files_below, is_zero};
+use crate::page_scrubber::{PageFormat, PageValidator, files_below, is_zero};
 
 pub(crate) const PAGE_BYTES: usize = 16_384;
 /// Where each page has its own number. The checksum does not depend on the page's place.
@@ -24,9 +24,9 @@ const NOT_PLAIN: u64 = 0x1E | 0x3C0 | 1 << 13 | 1 << 16;
 const DOUBLEWRITE: Range<u64> = 64..192;
 
 /// The tablespaces of a MySQL or MariaDB.
-pub struct InnodbPages;
+pub struct InnodbPageFormat;
 
-impl PageFormat for InnodbPages {
+impl PageFormat for InnodbPageFormat {
     fn page_bytes(&self) -> usize {
         PAGE_BYTES
     }
@@ -41,7 +41,7 @@ impl PageFormat for InnodbPages {
         Ok(files)
     }
 
-    fn check_of(&self, file: &Path, first_page: &[u8]) -> Option<PageCheck> {
+    fn check_of(&self, file: &Path, first_page: &[u8]) -> Option<PageValidator> {
         let flags = big_endian(&first_page[FLAGS]);
         // A new file's first page is written late.
         if is_zero(first_page) || (flags != FULL_CRC32 && flags & NOT_PLAIN != 0) {
@@ -95,7 +95,9 @@ mod tests {
     }
 
     fn assert_damage_is_found(mut page: Vec<u8>) {
-        let is_intact = InnodbPages.check_of(Path::new("a/t.ibd"), &page).unwrap();
+        let is_intact = InnodbPageFormat
+            .check_of(Path::new("a/t.ibd"), &page)
+            .unwrap();
         assert!(is_intact(0, &page) && !is_intact(1, &page));
         page[9_000] ^= 1;
         assert!(!is_intact(0, &page));
@@ -122,7 +124,7 @@ mod tests {
     #[test]
     fn compressed_tablespaces_are_passed_over() {
         for flags in [0x35, 0x29, 0x4029] {
-            let check = InnodbPages.check_of(Path::new("a/t.ibd"), &first_page(flags));
+            let check = InnodbPageFormat.check_of(Path::new("a/t.ibd"), &first_page(flags));
             assert!(check.is_none(), "{flags:x}");
         }
     }

@@ -2,7 +2,7 @@
 
 /// How far crash recovery would get in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LogScanResult {
+pub struct RecoverableLogEnd {
     /// The position, in bytes of the engine's log, at which the intact records end.
     pub end: u64,
     /// Whether intact records follow a bad one. That is damage, or a write that a power cut has torn.

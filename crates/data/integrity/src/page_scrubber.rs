@@ -18,7 +18,7 @@ const REREAD_AFTER_MS: [u64; 3] = [10, 100, 400];
 pub const BAD_PAGES_MAX: usize = 16;
 
 /// Tells whether a page, given with its number in its file, is intact.
-pub(crate) type PageCheck = Box<dyn Fn(u64, &[u8]) -> bool>;
+pub(crate) type PageValidator = Box<dyn Fn(u64, &[u8]) -> bool>;
 
 /// An engine's files of pages.
 pub trait PageFormat: Sync {
@@ -32,7 +32,7 @@ pub trait PageFormat: Sync {
     fn files(&self, data: &Path) -> io::Result<Vec<PathBuf>>;
 
     /// The check for a file's pages; none if they carry no checksum that we know.
-    fn check_of(&self, file: &Path, first_page: &[u8]) -> Option<PageCheck>;
+    fn check_of(&self, file: &Path, first_page: &[u8]) -> Option<PageValidator>;
 
     /// How many pages a file must have at least, by its first one.
     fn pages_min(&self, _file: &Path, _first_page: &[u8]) -> u64 {
@@ -51,7 +51,7 @@ pub trait PageFormat: Sync {
 /// The kind of damage in a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum PageFault {
+pub enum PageDamageKind {
     /// It fails its checksum, or the disk cannot read it.
     Checksum,
     /// It is missing, zeroed, or older than the last checkpoint allows.
@@ -68,16 +68,16 @@ pub struct BadPage {
     /// The page's number in the file.
     pub page: u64,
     /// The kind of its damage.
-    pub fault: PageFault,
+    pub fault: PageDamageKind,
 }
 
 impl std::fmt::Display for BadPage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (page, file) = (self.page, self.file.display());
         match self.fault {
-            PageFault::Checksum => write!(f, "page {page} of {file} fails its checksum"),
-            PageFault::Lost => write!(f, "page {page} of {file} is missing or outdated"),
-            PageFault::Unopenable => write!(f, "the table {file} cannot be opened"),
+            PageDamageKind::Checksum => write!(f, "page {page} of {file} fails its checksum"),
+            PageDamageKind::Lost => write!(f, "page {page} of {file} is missing or outdated"),
+            PageDamageKind::Unopenable => write!(f, "the table {file} cannot be opened"),
         }
     }
 }
@@ -96,7 +96,7 @@ pub struct ScrubReport {
 }
 
 /// One pass over the pages of a data folder.
-pub struct Scrubber<'a> {
+pub struct PageScrubPass<'a> {
     /// The engine's format.
     pub format: &'a dyn PageFormat,
     /// The data folder.
@@ -107,11 +107,11 @@ pub struct Scrubber<'a> {
     pub is_cancelled: &'a dyn Fn() -> bool,
 }
 
-impl Scrubber<'_> {
+impl PageScrubPass<'_> {
     /// Verifies all files. Blocks.
     ///
     /// # Errors
-    /// As [`Scrubber::scrub_files`].
+    /// As [`PageScrubPass::scrub_files`].
     pub fn scrub(&self) -> io::Result<ScrubReport> {
         self.scrub_files(&self.format.files(self.data)?)
     }
@@ -150,7 +150,7 @@ impl Scrubber<'_> {
         buffer: &mut [u8],
         began: Instant,
         report: &mut ScrubReport,
-    ) -> io::Result<Option<(u64, PageFault)>> {
+    ) -> io::Result<Option<(u64, PageDamageKind)>> {
         let page_bytes = self.format.page_bytes();
         let (mut page, mut rereads, mut check, mut pages_min) = (0, 0, None, 0);
         loop {
@@ -159,7 +159,7 @@ impl Scrubber<'_> {
             }
             let read = match file.read_at(buffer, page * page_bytes as u64) {
                 Err(error) if error.raw_os_error() == Some(EIO) => {
-                    return Ok(Some((page, PageFault::Checksum)));
+                    return Ok(Some((page, PageDamageKind::Checksum)));
                 }
                 read => read?,
             };
@@ -168,7 +168,7 @@ impl Scrubber<'_> {
             let Some(first) = pages.clone().next() else {
                 // InnoDB cuts a file that it drops.
                 let is_short = page < pages_min && file.metadata()?.nlink() > 0;
-                return Ok(is_short.then_some((page, PageFault::Lost)));
+                return Ok(is_short.then_some((page, PageDamageKind::Lost)));
             };
             if page == 0 {
                 pages_min = self.format.pages_min(name, first);
@@ -190,7 +190,7 @@ impl Scrubber<'_> {
             }
             if good < count {
                 let Some(pause_ms) = REREAD_AFTER_MS.get(rereads) else {
-                    return Ok(Some((page, PageFault::Checksum)));
+                    return Ok(Some((page, PageDamageKind::Checksum)));
                 };
                 rereads += 1;
                 std::thread::sleep(Duration::from_millis(*pause_ms));
@@ -263,7 +263,7 @@ mod tests {
             files_below(data, Path::new(""), 0)
         }
 
-        fn check_of(&self, _: &Path, _: &[u8]) -> Option<PageCheck> {
+        fn check_of(&self, _: &Path, _: &[u8]) -> Option<PageValidator> {
             Some(Box::new(|number, page| page == [number as u8; 8_192]))
         }
 
@@ -275,7 +275,7 @@ mod tests {
     fn scrub(file: &[u8], bytes_per_s: u64) -> ScrubReport {
         let data = tempfile::tempdir().unwrap();
         std::fs::write(data.path().join("t"), file).unwrap();
-        let scrubber = Scrubber {
+        let scrubber = PageScrubPass {
             format: &TestPageFormat,
             data: data.path(),
             bytes_per_s,

@@ -6,7 +6,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::checkpoint_extent::absent_as_none;
-use crate::page_scrubber::{PageCheck, PageFormat, files_below, is_zero};
+use crate::page_scrubber::{PageFormat, PageValidator, files_below, is_zero};
 
 pub(crate) const PAGE_BYTES: usize = 8_192;
 const PAGES_PER_FILE: u64 = 131_072;
@@ -23,7 +23,7 @@ const SEEDS: [u32; LANES] = [
 ];
 
 /// The tables and indexes of a PostgreSQL that has data checksums.
-pub struct PostgresPages;
+pub struct PostgresPageFormat;
 
 /// The main files of all relations.
 pub(crate) fn relation_files(data: &Path) -> io::Result<Vec<PathBuf>> {
@@ -39,7 +39,7 @@ fn files_of_tablespaces(data: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-impl PageFormat for PostgresPages {
+impl PageFormat for PostgresPageFormat {
     fn page_bytes(&self) -> usize {
         PAGE_BYTES
     }
@@ -52,7 +52,7 @@ impl PageFormat for PostgresPages {
         Ok(files)
     }
 
-    fn check_of(&self, file: &Path, _: &[u8]) -> Option<PageCheck> {
+    fn check_of(&self, file: &Path, _: &[u8]) -> Option<PageValidator> {
         let has_relations = ["global", "base", "pg_tblspc"]
             .iter()
             .any(|it| file.starts_with(it));
@@ -171,7 +171,7 @@ mod tests {
             std::fs::write(folder.join(name), pages.concat()).unwrap();
         }
         std::fs::write(folder.join(CATALOG_CACHE), "cached").unwrap();
-        assert_eq!(PostgresPages.clear_bad_hints(data.path()).unwrap(), 2);
+        assert_eq!(PostgresPageFormat.clear_bad_hints(data.path()).unwrap(), 2);
         assert!(!folder.join(CATALOG_CACHE).exists());
         let (kept, cleared) = (pages.concat(), [[0; PAGE_BYTES], pages[1]].concat());
         let found = names.map(|name| std::fs::read(folder.join(name)).unwrap());
@@ -183,7 +183,7 @@ mod tests {
         let mut page = [7; PAGE_BYTES];
         let sum = checksum(&page, 3);
         page[8..10].copy_from_slice(&sum.to_ne_bytes());
-        let is_intact = PostgresPages
+        let is_intact = PostgresPageFormat
             .check_of(Path::new("base/5/1"), &page)
             .unwrap();
         assert!(is_intact(3, &page) && is_intact(3, &[0; PAGE_BYTES]));

@@ -7,7 +7,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use crate::LogScanResult;
+use crate::RecoverableLogEnd;
 use crate::checkpoint_extent::absent_as_none;
 use crate::log_scan::{big_endian, ends_with_checksum};
 
@@ -19,7 +19,7 @@ const CHUNK_BYTES: u64 = 1 << 20;
 ///
 /// # Errors
 /// If a file cannot be read.
-pub fn scan_redo(data: &Path) -> io::Result<Option<LogScanResult>> {
+pub fn scan_redo(data: &Path) -> io::Result<Option<RecoverableLogEnd>> {
     let folder = data.join("#innodb_redo");
     if folder.is_dir() {
         return scan_mysql(&folder);
@@ -31,16 +31,16 @@ pub fn scan_redo(data: &Path) -> io::Result<Option<LogScanResult>> {
 }
 
 /// A file that is read in chunks.
-struct ChunkedFile {
+struct ChunkedFileReader {
     file: File,
     bytes: u64,
     chunk: Vec<u8>,
     chunk_at: u64,
 }
 
-impl ChunkedFile {
-    fn new(file: File) -> io::Result<ChunkedFile> {
-        Ok(ChunkedFile {
+impl ChunkedFileReader {
+    fn new(file: File) -> io::Result<ChunkedFileReader> {
+        Ok(ChunkedFileReader {
             bytes: file.metadata()?.len(),
             file,
             chunk: Vec::new(),
@@ -69,7 +69,7 @@ impl ChunkedFile {
 
 /// MariaDB's one file: a header, and a ring of mini-transactions that each end with a sequence bit and a checksum.
 struct MariadbRedoRing {
-    file: ChunkedFile,
+    file: ChunkedFileReader,
     first_lsn: u64,
     capacity: u64,
 }
@@ -77,8 +77,8 @@ struct MariadbRedoRing {
 const RING_AT: u64 = 12_288;
 const WRITE_BYTES_MAX: u64 = 4_096;
 
-fn scan_mariadb(file: File) -> io::Result<Option<LogScanResult>> {
-    let mut file = ChunkedFile::new(file)?;
+fn scan_mariadb(file: File) -> io::Result<Option<RecoverableLogEnd>> {
+    let mut file = ChunkedFileReader::new(file)?;
     let header = file.intact(0, 512)?.filter(|it| it.starts_with(b"Phys"));
     let Some(first_lsn) = header.map(|header| big_endian(&header[8..16])) else {
         return Ok(None);
@@ -110,7 +110,7 @@ fn scan_mariadb(file: File) -> io::Result<Option<LogScanResult>> {
             break;
         }
     }
-    Ok(Some(LogScanResult { end, has_hole }))
+    Ok(Some(RecoverableLogEnd { end, has_hole }))
 }
 
 impl MariadbRedoRing {
@@ -173,7 +173,7 @@ pub(crate) fn mysql_checkpoint(data: &Path) -> io::Result<Option<u64>> {
 }
 
 /// MySQL's redo files, each with its first LSN.
-type RedoFiles = Vec<(u64, ChunkedFile)>;
+type RedoFiles = Vec<(u64, ChunkedFileReader)>;
 
 /// Also returns the last checkpoint.
 fn read_headers(folder: &Path) -> io::Result<(RedoFiles, Option<u64>)> {
@@ -184,7 +184,7 @@ fn read_headers(folder: &Path) -> io::Result<(RedoFiles, Option<u64>)> {
         if path.to_string_lossy().ends_with("_tmp") {
             continue;
         }
-        let mut file = ChunkedFile::new(File::open(&path)?)?;
+        let mut file = ChunkedFileReader::new(File::open(&path)?)?;
         let header = file.intact(0, 512)?;
         let Some(header) = header.filter(|header| big_endian(&header[..4]) == FORMAT) else {
             continue;
@@ -200,13 +200,13 @@ fn read_headers(folder: &Path) -> io::Result<(RedoFiles, Option<u64>)> {
 }
 
 /// MySQL's files: each has a header, and blocks that carry their number, their used length and a checksum.
-fn scan_mysql(folder: &Path) -> io::Result<Option<LogScanResult>> {
+fn scan_mysql(folder: &Path) -> io::Result<Option<RecoverableLogEnd>> {
     let (mut files, Some(checkpoint)) = read_headers(folder)? else {
         return Ok(None);
     };
     // The used bytes of the intact block that begins at an LSN.
     let mut used = |lsn: u64| -> io::Result<Option<u64>> {
-        let holds = |(first, file): &&mut (u64, ChunkedFile)| {
+        let holds = |(first, file): &&mut (u64, ChunkedFileReader)| {
             (*first..first + file.bytes.saturating_sub(BLOCKS_AT)).contains(&lsn)
         };
         let Some((first, file)) = files.iter_mut().find(holds) else {
@@ -230,7 +230,7 @@ fn scan_mysql(folder: &Path) -> io::Result<Option<LogScanResult>> {
     }
     // At a block's boundary, the server reports the position after the next header.
     let end = block + last.unwrap_or(0).max(12);
-    Ok(Some(LogScanResult { end, has_hole }))
+    Ok(Some(RecoverableLogEnd { end, has_hole }))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::PathBuf;
 
-use crate::{LogScanResult, WalRemovalSearch};
+use crate::{DroppedFileWalSearch, RecoverableLogEnd};
 
 const PAGE_BYTES: u64 = 8_192;
 const SHORT_HEADER_BYTES: u64 = 24;
@@ -21,13 +21,13 @@ const CONTINUES: u8 = 1;
 const SWITCH: u8 = 0x40;
 
 /// The segment files of one timeline.
-pub struct WalFiles<'a> {
+pub struct TimelineWalReader<'a> {
     path_of: &'a dyn Fn(u64) -> PathBuf,
     segment_bytes: u64,
     /// The bytes that were read last, and their position.
     chunk: Vec<u8>,
     chunk_at: Option<u64>,
-    search: Option<&'a mut WalRemovalSearch>,
+    search: Option<&'a mut DroppedFileWalSearch>,
 }
 
 struct WalRecordBounds {
@@ -37,10 +37,10 @@ struct WalRecordBounds {
     end: u64,
 }
 
-impl<'a> WalFiles<'a> {
+impl<'a> TimelineWalReader<'a> {
     /// `path_of` names the file of a segment, by its number.
-    pub fn new(path_of: &'a dyn Fn(u64) -> PathBuf, segment_bytes: u64) -> WalFiles<'a> {
-        WalFiles {
+    pub fn new(path_of: &'a dyn Fn(u64) -> PathBuf, segment_bytes: u64) -> TimelineWalReader<'a> {
+        TimelineWalReader {
             path_of,
             segment_bytes,
             chunk: Vec::new(),
@@ -51,15 +51,18 @@ impl<'a> WalFiles<'a> {
 
     /// Has the scan hand the intact records to a search, if there is one. It then looks for no hole.
     #[must_use]
-    pub fn with_search(self, search: Option<&'a mut WalRemovalSearch>) -> WalFiles<'a> {
-        WalFiles { search, ..self }
+    pub fn with_search(
+        self,
+        search: Option<&'a mut DroppedFileWalSearch>,
+    ) -> TimelineWalReader<'a> {
+        TimelineWalReader { search, ..self }
     }
 
     /// Scans from the record at `start`. Blocks.
     ///
     /// # Errors
     /// If a file cannot be read. One that is missing or short only ends the log.
-    pub fn scan(&mut self, start: u64) -> io::Result<LogScanResult> {
+    pub fn scan(&mut self, start: u64) -> io::Result<RecoverableLogEnd> {
         let (mut end, mut last) = (start, None);
         while let Some(record) = self.record(end)? {
             if last.is_some_and(|last| record.previous != last) {
@@ -67,7 +70,7 @@ impl<'a> WalFiles<'a> {
             }
             (end, last) = (record.end, Some(record.at));
         }
-        Ok(LogScanResult {
+        Ok(RecoverableLogEnd {
             has_hole: self.search.is_none() && self.has_record_beyond(end)?,
             end: reported_end(end),
         })
@@ -164,7 +167,7 @@ impl<'a> WalFiles<'a> {
             let (of_header, body) = part.split_at(unread_header.len().min(part.len()));
             unread_header[..of_header.len()].copy_from_slice(of_header);
             sum = crc32c::crc32c_append(sum, body);
-            if is_searched && WalRemovalSearch::is_relevant(header[17]) {
+            if is_searched && DroppedFileWalSearch::is_relevant(header[17]) {
                 kept.extend_from_slice(body);
             }
             read += part.len();
@@ -260,7 +263,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path_of = |number: u64| folder.path().join(number.to_string());
         std::fs::write(path_of(1), segment).unwrap();
-        let scan = WalFiles::new(&path_of, SEGMENT_BYTES).scan(START).unwrap();
+        let scan = TimelineWalReader::new(&path_of, SEGMENT_BYTES)
+            .scan(START)
+            .unwrap();
         (scan.end, scan.has_hole)
     }
 
@@ -292,7 +297,7 @@ mod tests {
             let folder = tempfile::tempdir().unwrap();
             let path_of = |number: u64| folder.path().join(number.to_string());
             std::fs::write(path_of(1), file).unwrap();
-            WalFiles::new(&path_of, SEGMENT_BYTES)
+            TimelineWalReader::new(&path_of, SEGMENT_BYTES)
                 .first_bad_record(from..ends[4])
                 .unwrap()
         };

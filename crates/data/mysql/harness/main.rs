@@ -6,7 +6,7 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let mut args = env::args_os().skip(1);
     match args.next() {
-        Some(mode) if mode == "guard" => quorate_engines::supervisor::main(args),
+        Some(mode) if mode == "guard" => quorate_engines::guard::main(args),
         _ => ExitCode::FAILURE,
     }
 }

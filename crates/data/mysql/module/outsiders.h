@@ -8,7 +8,7 @@
 #include <poll.h>
 #include <string.h>
 
-/* `USER_PREFIX` in `standby.rs`. */
+/* `USER_PREFIX` in `semi_sync.rs`. */
 #define STANDBY_USER "rdsstandby_"
 /* Linux's default for the most files that a process can open. */
 #define SOCKETS_MAX (1 << 20)

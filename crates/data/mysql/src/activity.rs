@@ -7,10 +7,10 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use nix::fcntl::OFlag;
-use quorate_engines::{EngineError, IoTime, ServerActivityStats};
+use quorate_engines::{DiskIoCounters, EngineError, ServerActivityStats};
 
 use crate::running_server::RunningMysql;
-use crate::standby::USER_PREFIX;
+use crate::semi_sync::USER_PREFIX;
 use crate::{ADMIN_USER, REPLICATION_USER};
 
 const DOING: &str = "read the statistics";
@@ -65,7 +65,7 @@ pub(crate) async fn read(server: &RunningMysql) -> Result<ServerActivityStats, E
 }
 
 /// Reads the server's disk read and write totals from the file that our plugin maintains. A server without that plugin has none.
-fn io_totals(file: &Path) -> io::Result<[Option<IoTime>; 2]> {
+fn io_totals(file: &Path) -> io::Result<[Option<DiskIoCounters>; 2]> {
     // The engine's account owns the folder, so do not follow a symlink or block on a FIFO.
     let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
     let mut bytes = [[[0; 8]; 2]; 2];
@@ -85,7 +85,7 @@ fn io_totals(file: &Path) -> io::Result<[Option<IoTime>; 2]> {
         }
         read => read.map(|()| {
             bytes.map(|[count, ns]| {
-                Some(IoTime {
+                Some(DiskIoCounters {
                     operations: u64::from_ne_bytes(count) as f64,
                     seconds: u64::from_ne_bytes(ns) as f64 / 1e9,
                 })

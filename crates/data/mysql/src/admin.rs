@@ -55,25 +55,25 @@ pub(crate) fn unlimited_session(flavour: Flavour) -> String {
 }
 
 /// Opens Quorate's administrator connections to a server, and caches one of them.
-pub(crate) struct AdminConnection {
+pub(crate) struct MysqlAdminConnector {
     options: Opts,
     kept: Mutex<Option<Conn>>,
     /// The number of connections opened so far, shared by all of the administrator's sessions.
     begun: Arc<AtomicU64>,
 }
 
-impl std::fmt::Debug for AdminConnection {
+impl std::fmt::Debug for MysqlAdminConnector {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("AdminConnection")
+        f.write_str("MysqlAdminConnector")
     }
 }
 
-impl AdminConnection {
+impl MysqlAdminConnector {
     pub(crate) fn new(
         flavour: Flavour,
         socket: &std::path::Path,
         password: &str,
-    ) -> AdminConnection {
+    ) -> MysqlAdminConnector {
         let quiet = quiet_session(flavour);
         let socket = PathBuf::from(socket).to_string_lossy().into_owned();
         let options = OptsBuilder::default()
@@ -84,7 +84,7 @@ impl AdminConnection {
             .max_allowed_packet(Some(PACKET_BYTES_MAX))
             .wait_timeout(Some(IDLE_SECONDS_MAX))
             .setup(vec![format!("{}; {quiet}", plain_session(flavour))]);
-        AdminConnection {
+        MysqlAdminConnector {
             options: options.into(),
             begun: Arc::default(),
             kept: Mutex::new(None),
@@ -92,8 +92,8 @@ impl AdminConnection {
     }
 
     /// Creates a separate administrator session. Its locks are released when it is dropped.
-    pub(crate) fn another(&self) -> AdminConnection {
-        AdminConnection {
+    pub(crate) fn another(&self) -> MysqlAdminConnector {
+        MysqlAdminConnector {
             options: self.options.clone(),
             begun: self.begun.clone(),
             kept: Mutex::new(None),
@@ -165,7 +165,7 @@ impl AdminConnection {
     }
 }
 
-impl AdminConnection {
+impl MysqlAdminConnector {
     /// Runs statements on a connection of their own, which ends with them: what they set for their session goes with it.
     ///
     /// # Errors

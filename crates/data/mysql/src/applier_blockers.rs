@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use quorate_engines::EngineError;
 
 use crate::flavour::Flavour;
-use crate::parameter_names::is_on;
+use crate::parameter_translation::is_on;
 use crate::running_server::{RunningMysql, of_clients};
 
 const DOING: &str = "end the sessions that block replication";

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_engines::{EngineError, SequenceValue};
+use quorate_engines::{CutoverSequenceValue, EngineError};
 
 use crate::admin::identifier;
 use crate::cutover::OF_USERS;
@@ -27,7 +27,7 @@ pub(crate) async fn in_time<T: Default>(
 }
 
 /// Each value has the bits of an unsigned number.
-pub(crate) async fn list(server: &RunningMysql) -> Result<Vec<SequenceValue>, EngineError> {
+pub(crate) async fn list(server: &RunningMysql) -> Result<Vec<CutoverSequenceValue>, EngineError> {
     let session = server.session();
     if server.flavour() == Flavour::Mysql {
         let uncached = "SET SESSION information_schema_stats_expiry = 0";
@@ -38,7 +38,7 @@ pub(crate) async fn list(server: &RunningMysql) -> Result<Vec<SequenceValue>, En
     );
     let rows = session.ask(DOING, &query).await?;
     let counter = |row| {
-        Some(SequenceValue {
+        Some(CutoverSequenceValue {
             database: column(row, 0),
             name: column(row, 1),
             value: column(row, 2).parse::<u64>().ok()?.cast_signed(),
@@ -51,7 +51,7 @@ pub(crate) async fn list(server: &RunningMysql) -> Result<Vec<SequenceValue>, En
 /// Raises the server's counters that are behind these.
 pub(crate) async fn raise(
     server: &RunningMysql,
-    wanted: &[SequenceValue],
+    wanted: &[CutoverSequenceValue],
 ) -> Result<(), EngineError> {
     if wanted.is_empty() {
         return Ok(());

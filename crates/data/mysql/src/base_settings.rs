@@ -2,7 +2,7 @@
 
 use crate::config::EVENT_SCHEDULER;
 use crate::flavour::Flavour;
-use crate::standby::{FOREVER_MS, MYSQL_FOREVER_MS};
+use crate::semi_sync::{FOREVER_MS, MYSQL_FOREVER_MS};
 
 /// Bytes of InnoDB's pages.
 const PAGE_BYTES: &str = "16384";
@@ -14,14 +14,14 @@ pub(crate) const LOADED: &str = "plugin_load_add";
 /// snapshots.
 const OF_MYSQL_LOADED: &str = "semisync_source.so;semisync_replica.so;mysql_clone.so;";
 
-type StaticSettings = &'static [(&'static str, &'static str)];
+type BuiltInSettingList = &'static [(&'static str, &'static str)];
 
 /// Settings that parameters cannot override.
-const OWNED: StaticSettings = &[
+const OWNED: BuiltInSettingList = &[
     // Small binlog files keep crash recovery fast, since it scans the last file for transactions to commit or roll back.
     ("max_binlog_size", "64M"),
     ("innodb_page_size", PAGE_BYTES),
-    // Start without binlog expiry, or a server that was off for long would purge needed logs. `log_retention` sets the age once
+    // Start without binlog expiry, or a server that was off for long would purge needed logs. `binlog_retention` sets the age once
     // it runs.
     ("binlog_expire_logs_seconds", "0"),
     ("log_bin", "binlog"),
@@ -33,7 +33,7 @@ const OWNED: StaticSettings = &[
     ("innodb_temp_data_file_path", "../tmp/ibtmp1:12M:autoextend"),
 ];
 
-const OF_MARIADB: StaticSettings = &[
+const OF_MARIADB: BuiltInSettingList = &[
     ("binlog_format", "ROW"),
     ("gtid_domain_id", "0"),
     ("gtid_strict_mode", "ON"),
@@ -64,7 +64,7 @@ const OF_MARIADB: StaticSettings = &[
     ("loose_slave_connections_needed_for_purge", "0"),
 ];
 
-const OF_MYSQL: StaticSettings = &[
+const OF_MYSQL: BuiltInSettingList = &[
     ("gtid_mode", "ON"),
     ("enforce_gtid_consistency", "ON"),
     ("skip_replica_start", "ON"),
@@ -85,7 +85,7 @@ const OF_MYSQL: StaticSettings = &[
 ];
 
 /// Defaults that parameters can override.
-const DEFAULTS: StaticSettings = &[
+const DEFAULTS: BuiltInSettingList = &[
     ("character_set_server", CHARACTER_SET),
     // Enable the event scheduler, as MySQL does by default.
     (EVENT_SCHEDULER, "ON"),
@@ -95,7 +95,7 @@ const DEFAULTS: StaticSettings = &[
     ("log_bin_trust_function_creators", "ON"),
 ];
 
-const DEFAULTS_OF_MYSQL: StaticSettings = &[
+const DEFAULTS_OF_MYSQL: BuiltInSettingList = &[
     // Allow `LOAD DATA LOCAL`, as MariaDB does by default.
     ("local_infile", "ON"),
     // Keep foreign keys in InnoDB, as before 9.6. Otherwise 9.7 does not cascade the deletion in a REPLACE while its followers

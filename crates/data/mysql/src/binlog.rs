@@ -144,7 +144,7 @@ pub(crate) enum BinlogEventKind {
     /// The GTIDs that were logged before this binlog file.
     Previous(GtidSet),
     /// The first event of a transaction.
-    Begin(BinlogTransaction),
+    Begin(BinlogTransactionHeader),
     /// A binlog event of a transaction, other than its first.
     Change,
     /// A control event, such as a rotation, stop or checkpoint.
@@ -153,7 +153,7 @@ pub(crate) enum BinlogEventKind {
 
 /// A transaction's GTID and time.
 #[derive(Debug)]
-pub(crate) struct BinlogTransaction {
+pub(crate) struct BinlogTransactionHeader {
     /// The server that assigned the GTID, named as in a [`GtidSet`].
     pub(crate) server: String,
     pub(crate) number: u64,
@@ -344,7 +344,7 @@ impl BinlogReader {
     pub(crate) fn copy_event(&mut self, to: &mut impl Write) -> io::Result<()> {
         to.write_all(&self.read)?;
         let unread = std::mem::take(&mut self.unread);
-        // Copy by hand: for each event, `io::copy` would flush the writer and query the kernel about both files.
+        // Copy by hand: for each event, `io::copy_strategy` would flush the writer and query the kernel about both files.
         let mut rest = (&mut self.file).take(unread);
         while rest.limit() > 0 {
             let part = rest.fill_buf()?;
@@ -397,7 +397,7 @@ fn mapped_table(mut body: EventFieldCursor<'_>) -> Option<(String, String)> {
     Some((name()?, name()?))
 }
 
-fn mysql_transaction(mut body: EventFieldCursor<'_>) -> Option<BinlogTransaction> {
+fn mysql_transaction(mut body: EventFieldCursor<'_>) -> Option<BinlogTransactionHeader> {
     /// A flag bit in the immediate commit timestamp: the original server's commit timestamp follows.
     const HAS_ORIGINAL: u64 = 1 << 55;
     let _flags = body.bytes(1)?;
@@ -408,15 +408,18 @@ fn mysql_transaction(mut body: EventFieldCursor<'_>) -> Option<BinlogTransaction
         own if own & HAS_ORIGINAL == 0 => own,
         _ => body.number(7)?,
     };
-    Some(BinlogTransaction {
+    Some(BinlogTransactionHeader {
         server,
         number,
         time_us,
     })
 }
 
-fn mariadb_transaction(mut body: EventFieldCursor<'_>, second: u64) -> Option<BinlogTransaction> {
-    Some(BinlogTransaction {
+fn mariadb_transaction(
+    mut body: EventFieldCursor<'_>,
+    second: u64,
+) -> Option<BinlogTransactionHeader> {
+    Some(BinlogTransactionHeader {
         number: body.number(8)?,
         server: gtid_domains::name_of(body.number(4).unwrap_or_default()),
         time_us: second * 1_000_000,

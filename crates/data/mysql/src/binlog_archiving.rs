@@ -8,7 +8,9 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use mysql_async::Row;
-use quorate_engines::{BinlogPosition, EngineError, LogFileRange, LogRanges, blocking};
+use quorate_engines::{
+    BinlogPosition, EngineError, NewLogFileRanges, TransactionLogFileRange, blocking,
+};
 use quorate_integrity::first_bad_event_in;
 
 use crate::admin::literal;
@@ -67,7 +69,7 @@ impl RunningMysql {
         after: &BinlogPosition,
         end: &BinlogPosition,
         bytes_max: u64,
-    ) -> Result<LogRanges<BinlogPosition>, EngineError> {
+    ) -> Result<NewLogFileRanges<BinlogPosition>, EngineError> {
         let files = self.log_files()?;
         let mut at = after.clone();
         let goes_on = after.copy == end.copy;
@@ -103,7 +105,7 @@ impl RunningMysql {
             };
             let begin = if *file == at.file { at.position } else { 0 };
             if length > begin {
-                parts.push(LogFileRange {
+                parts.push(TransactionLogFileRange {
                     name: format!("{}/{file}", end.copy),
                     path,
                     at: begin,
@@ -127,7 +129,7 @@ impl RunningMysql {
             return Err(gap(&damage));
         }
         self.check_statements(&parts, after.transaction).await?;
-        Ok(LogRanges {
+        Ok(NewLogFileRanges {
             parts,
             end: at,
             left_at,
@@ -154,7 +156,7 @@ impl RunningMysql {
     /// `archived` transactions.
     async fn check_statements(
         &self,
-        parts: &[LogFileRange],
+        parts: &[TransactionLogFileRange],
         archived: u64,
     ) -> Result<(), EngineError> {
         let flavour = self.flavour();
@@ -241,7 +243,10 @@ fn number(flavour: Flavour, at: &str) -> u64 {
 }
 
 /// Names the first event that lacks its checksum. A crash may have torn the end of any file but the open one.
-async fn first_damage(parts: Vec<LogFileRange>, open: &str) -> Result<Option<String>, EngineError> {
+async fn first_damage(
+    parts: Vec<TransactionLogFileRange>,
+    open: &str,
+) -> Result<Option<String>, EngineError> {
     for part in parts {
         let file = part
             .path

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_engines::{BinlogPosition, EngineError};
-use quorate_integrity::{LogScanResult, first_bad_event, scan_redo};
+use quorate_integrity::{RecoverableLogEnd, first_bad_event, scan_redo};
 
 use crate::binlog::{BinlogEventKind, BinlogReader, ONE_SEQUENCE, listed, log_files, number_of};
 use crate::server::uuid;
@@ -59,7 +59,7 @@ fn last_in(file: &Path, primary: &str) -> io::Result<u64> {
 ///
 /// # Errors
 /// [`EngineError::Io`].
-pub fn scan_logs(data: &Path) -> Result<Option<LogScanResult>, EngineError> {
+pub fn scan_logs(data: &Path) -> Result<Option<RecoverableLogEnd>, EngineError> {
     let scan = || {
         let Some(mut scan) = scan_redo(data)? else {
             return Ok(None);

@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use quorate_integrity::{BadPage, PageFault};
+use quorate_integrity::{BadPage, PageDamageKind};
 
 const BINLOG: &str = "binlog";
 const RELAY_LOG: &str = "relay";
@@ -26,7 +26,7 @@ pub fn bad_log_indexes(data: &Path, is_stopped: bool) -> Vec<BadPage> {
         is_bad().is_ok_and(|is_bad| is_bad).then(|| BadPage {
             file: file.into(),
             page: 0,
-            fault: PageFault::Lost,
+            fault: PageDamageKind::Lost,
         })
     });
     bad.collect()

@@ -24,7 +24,7 @@ pub(crate) struct SnapshotBinlogWindow {
 
 /// The tables that were changed since shortly before a checksum snapshot. Names are in lower case.
 #[derive(Debug, Default)]
-pub(crate) struct ChangedTables {
+pub(crate) struct TablesChangedNearSnapshot {
     /// The tables whose rows were changed by a transaction that may or may not be in the checksum's snapshot.
     unsure: BTreeSet<(String, String)>,
     /// Tables whose rows were changed after the snapshot.
@@ -36,11 +36,14 @@ pub(crate) struct ChangedTables {
     is_anything_unsure: bool,
 }
 
-impl ChangedTables {
+impl TablesChangedNearSnapshot {
     /// Scans the binlog for changed tables, from shortly before the snapshot to its current end. Blocks.
-    pub(crate) fn read(data: &Path, window: &SnapshotBinlogWindow) -> io::Result<ChangedTables> {
+    pub(crate) fn read(
+        data: &Path,
+        window: &SnapshotBinlogWindow,
+    ) -> io::Result<TablesChangedNearSnapshot> {
         let (first, start) = end_of(data, &window.before)?;
-        let mut touched = ChangedTables::default();
+        let mut touched = TablesChangedNearSnapshot::default();
         let mut is_seen = true;
         let mut is_unsure = window.unsure_until.is_some();
         let mut is_near = true;
@@ -136,7 +139,7 @@ mod tests {
 
     /// Scans a test binlog. Its first transaction is before the scanned window, the second is in the snapshot, and the third may
     /// be.
-    fn touched(changes: &[Vec<u8>]) -> ChangedTables {
+    fn touched(changes: &[Vec<u8>]) -> TablesChangedNearSnapshot {
         let folder = tempfile::tempdir().unwrap();
         let mut bytes = [&MAGIC[..], &event(MARIADB_PREVIOUS, 0, 0, &[0; 4])].concat();
         let mut ends = Vec::new();
@@ -167,7 +170,7 @@ mod tests {
                 transaction: 3,
             }),
         };
-        ChangedTables::read(folder.path(), &window).unwrap()
+        TablesChangedNearSnapshot::read(folder.path(), &window).unwrap()
     }
 
     #[test]

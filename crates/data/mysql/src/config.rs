@@ -10,14 +10,14 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use quorate_engines::logins::LoginServerAddress;
 use quorate_engines::logs::EngineLogKind;
+use quorate_engines::token_logins::LoginServerAddress;
 use quorate_engines::{EngineError, fnv1a};
 
 use crate::applier_blockers;
 use crate::base_settings::{self, CHARACTER_SET, LOADED};
 use crate::flavour::Flavour;
-use crate::parameter_names::{READ_ONLY, is_on, option_name};
+use crate::parameter_translation::{READ_ONLY, is_on, option_name};
 use crate::paths::MysqlPaths;
 use crate::server_extensions::ServerExtensions;
 

@@ -1,6 +1,6 @@
 //! Tests of the option file that a server gets.
 
-use quorate_engines::EngineAccount;
+use quorate_engines::EngineOsAccount;
 
 use super::*;
 
@@ -20,7 +20,7 @@ fn config(role: MysqlRole, parameters: &[(&str, &str)]) -> MysqlConfig {
 }
 
 fn paths() -> MysqlPaths {
-    let account = EngineAccount::resolve(None).unwrap();
+    let account = EngineOsAccount::resolve(None).unwrap();
     MysqlPaths::new(Path::new("/srv/member"), &account).unwrap()
 }
 

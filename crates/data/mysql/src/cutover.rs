@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_engines::{
-    Cutover, CutoverLogPosition, EngineError, PendingChecksum, SequenceValue, SubscriptionSettings,
-    TableKind, TableSpec,
+    BlueGreenReplicationSettings, CutoverLogPosition, CutoverOperations, CutoverSequenceValue,
+    CutoverTable, CutoverTableKind, EngineError, PendingTableChecksum,
 };
 
 use crate::admin::{identifier, literal};
@@ -39,7 +39,7 @@ impl RunningMysql {
 }
 
 #[async_trait]
-impl Cutover for RunningMysql {
+impl CutoverOperations for RunningMysql {
     async fn position(&self) -> Result<CutoverLogPosition, EngineError> {
         let logged = CutoverLogPosition(
             first(&self.ask_log(DOING, logged_by(self.flavour())).await?).replace('\n', ""),
@@ -103,7 +103,7 @@ impl Cutover for RunningMysql {
 
     async fn subscribe(
         &self,
-        wanted: &SubscriptionSettings<'_>,
+        wanted: &BlueGreenReplicationSettings<'_>,
     ) -> Result<Option<String>, EngineError> {
         let host = wanted.source.ip();
         let port = wanted.source.port();
@@ -171,7 +171,7 @@ impl Cutover for RunningMysql {
         ))
     }
 
-    async fn tables(&self) -> Result<Vec<TableSpec>, EngineError> {
+    async fn tables(&self) -> Result<Vec<CutoverTable>, EngineError> {
         let session = self.session();
         let mut tables = Vec::new();
         let listed = format!(
@@ -191,22 +191,25 @@ impl Cutover for RunningMysql {
                 .iter()
                 .map(|row| identifier(&column(row, 0)))
                 .collect();
-            tables.push(TableSpec {
+            tables.push(CutoverTable {
                 database,
                 name,
                 columns,
                 bytes: column(&row, 2).parse().unwrap_or(0),
                 kind: if column(&row, 3) == "InnoDB" {
-                    TableKind::Transactional
+                    CutoverTableKind::Transactional
                 } else {
-                    TableKind::Nontransactional
+                    CutoverTableKind::Nontransactional
                 },
             });
         }
         Ok(tables)
     }
 
-    async fn hold_writes(&self, _table: &TableSpec) -> Result<Option<Box<dyn Send>>, EngineError> {
+    async fn hold_writes(
+        &self,
+        _table: &CutoverTable,
+    ) -> Result<Option<Box<dyn Send>>, EngineError> {
         // Block writes server-wide: locking a single table could make an application's transaction a deadlock victim.
         let lock = match self.flavour() {
             Flavour::Mariadb => "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT",
@@ -228,11 +231,11 @@ impl Cutover for RunningMysql {
         Ok(Some(Box::new(session)))
     }
 
-    async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError> {
+    async fn snapshot(&self, table: &CutoverTable) -> Result<PendingTableChecksum, EngineError> {
         let session = self.session();
         let name = format!("{}.{}", identifier(&table.database), table.name);
         let begin = match table.kind {
-            TableKind::Nontransactional => &format!("LOCK TABLES {name} READ"),
+            CutoverTableKind::Nontransactional => &format!("LOCK TABLES {name} READ"),
             _ => "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
         };
         for sql in [
@@ -256,14 +259,14 @@ impl Cutover for RunningMysql {
         }))
     }
 
-    async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError> {
+    async fn refresh(&self, view: &CutoverTable) -> Result<(), EngineError> {
         Err(EngineError::Unexpected {
             doing: DOING.to_owned(),
             answer: format!("{} is not a materialized view", view.name),
         })
     }
 
-    async fn refreshed_views(&self) -> Result<Vec<TableSpec>, EngineError> {
+    async fn refreshed_views(&self) -> Result<Vec<CutoverTable>, EngineError> {
         Ok(Vec::new())
     }
 
@@ -275,12 +278,12 @@ impl Cutover for RunningMysql {
         Ok(())
     }
 
-    async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {
+    async fn sequences(&self) -> Result<Vec<CutoverSequenceValue>, EngineError> {
         // MariaDB replicates its sequences.
         auto_increment::in_time(auto_increment::list(self)).await
     }
 
-    async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError> {
+    async fn complete(&self, sequences: &[CutoverSequenceValue]) -> Result<(), EngineError> {
         // There is nothing to wait for: the applier's commits are already as durable as a client's.
         auto_increment::in_time(auto_increment::raise(self, sequences)).await
     }

@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 use mysql_async::{Row, Value};
 use quorate_engines::EngineError;
 
-use crate::accounts::{BootstrapSettings, make_certified, set_master_password};
-use crate::admin::{AdminConnection, literal};
+use crate::admin::{MysqlAdminConnector, literal};
+use crate::bootstrap_accounts::{MysqlInitialAccounts, make_certified, set_master_password};
 use crate::flavour::Flavour;
 use crate::password::{password_hash, sha2_hash};
 use crate::procedures::make_procedures;
 use crate::read_only::{LOCK_WAIT_TIMEOUT, UNLOGGED, WAIT};
 use crate::running_server::RunningMysql;
-use crate::standby::NO_SUCH_TABLE;
+use crate::semi_sync::NO_SUCH_TABLE;
 use crate::{ADMIN_USER, REPLICATION_USER};
 
 const DOING: &str = "restore the service's accounts";
@@ -105,21 +105,24 @@ fn follower_access_query(flavour: Flavour) -> String {
 }
 
 /// Detects the loss of Quorate's accounts, from a dedicated session that stays open.
-pub(crate) struct AccountWatch {
+pub(crate) struct InternalAccountMonitor {
     account: AdminAccount,
-    session: AdminConnection,
+    session: MysqlAdminConnector,
     lost_since: Mutex<Option<Instant>>,
 }
 
-impl std::fmt::Debug for AccountWatch {
+impl std::fmt::Debug for InternalAccountMonitor {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("AccountWatch")
+        f.write_str("InternalAccountMonitor")
     }
 }
 
-impl AccountWatch {
-    pub(crate) fn new(account: AdminAccount, session: AdminConnection) -> AccountWatch {
-        AccountWatch {
+impl InternalAccountMonitor {
+    pub(crate) fn new(
+        account: AdminAccount,
+        session: MysqlAdminConnector,
+    ) -> InternalAccountMonitor {
+        InternalAccountMonitor {
             account,
             session,
             lost_since: Mutex::new(None),
@@ -169,7 +172,7 @@ impl AccountWatch {
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn keep_own_accounts(
     server: &RunningMysql,
-    leads: Option<&BootstrapSettings>,
+    leads: Option<&MysqlInitialAccounts>,
 ) -> Result<bool, EngineError> {
     let watch = server.account_watch();
     if !watch.is_lost(leads.is_some()).await? {
@@ -188,7 +191,7 @@ pub async fn keep_own_accounts(
 
 async fn restore_shared_accounts(
     server: &RunningMysql,
-    want: &BootstrapSettings,
+    want: &MysqlInitialAccounts,
 ) -> Result<(), EngineError> {
     // Drop the local root and anonymous accounts that a dump may have imported. They often have no password, and clients that an
     // endpoint gateway on this host forwards count as local.

@@ -69,7 +69,7 @@ impl Read for TablespaceBlockReader {
 }
 
 /// The destination of one file's chunks in a backup stream.
-enum ChunkDestination {
+enum BackupChunkDestination {
     /// The file is a tablespace whose blocks go over this channel to the thread that stores them. The number counts the bytes sent
     /// so far.
     HandedOn(SyncSender<Vec<u8>>, u64),
@@ -80,7 +80,7 @@ struct MbstreamSplitter<'a, R> {
     stream: BufReader<R>,
     rest: &'a Path,
     tablespaces: SyncSender<(PathBuf, TablespaceBlockReader)>,
-    open: HashMap<PathBuf, ChunkDestination>,
+    open: HashMap<PathBuf, BackupChunkDestination>,
 }
 
 impl<R: Read> MbstreamSplitter<'_, R> {
@@ -130,8 +130,8 @@ impl<R: Read> MbstreamSplitter<'_, R> {
             let bytes = left.min(BLOCK_BYTES);
             let block = self.block(bytes)?;
             match self.open.get_mut(path) {
-                Some(ChunkDestination::Folder(file)) => file.write_all_at(&block, at)?,
-                Some(ChunkDestination::HandedOn(blocks, sent)) if *sent == at => {
+                Some(BackupChunkDestination::Folder(file)) => file.write_all_at(&block, at)?,
+                Some(BackupChunkDestination::HandedOn(blocks, sent)) if *sent == at => {
                     blocks.send(block).map_err(|_| io::ErrorKind::BrokenPipe)?;
                     *sent += bytes;
                 }
@@ -149,17 +149,18 @@ impl<R: Read> MbstreamSplitter<'_, R> {
         }
         // Stream only one tablespace at a time, and write others to disk. The storing thread is sequential, so a second open
         // stream would deadlock.
-        let is_handed_on =
-            |target: &ChunkDestination| matches!(target, ChunkDestination::HandedOn(..));
+        let is_handed_on = |target: &BackupChunkDestination| {
+            matches!(target, BackupChunkDestination::HandedOn(..))
+        };
         let target = if is_tablespace(path) && !self.open.values().any(is_handed_on) {
             let (blocks, coming) = sync_channel(BLOCKS_AHEAD);
             let present = Cursor::default();
             let begun = (path.to_owned(), TablespaceBlockReader { coming, present });
             let sent = self.tablespaces.send(begun);
             sent.map_err(|_| io::ErrorKind::BrokenPipe)?;
-            ChunkDestination::HandedOn(blocks, 0)
+            BackupChunkDestination::HandedOn(blocks, 0)
         } else {
-            ChunkDestination::Folder(File::create(self.place(path)?)?)
+            BackupChunkDestination::Folder(File::create(self.place(path)?)?)
         };
         self.open.insert(path.to_owned(), target);
         Ok(())

@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engines::{EngineError, SettingsApplyStatus};
+use quorate_engines::{EngineError, ParameterApplyResult};
 
 use crate::admin::literal;
 use crate::base_settings::default_of;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig};
-use crate::parameter_names::{
+use crate::parameter_translation::{
     HANDSHAKE, INIT_CONNECT, READ_ONLY, TIME_ZONE, fitting, is_of_characters, variable_name,
 };
 use crate::read_only::{LOCK_WAIT_TIMEOUT, WAIT};
 use crate::replication_filters::is_filter;
 use crate::running_server::RunningMysql;
-use crate::table_case::LOWER_CASE;
+use crate::table_name_case::LOWER_CASE;
 
 const DOING: &str = "set a parameter";
 const LACKING: &str = "this instance's engine does not have it";
@@ -232,7 +232,7 @@ impl RunningMysql {
     }
 
     /// Reports which parameters are pending a restart, refused, or without effect.
-    pub async fn settings_taken(&self) -> SettingsApplyStatus {
+    pub async fn settings_taken(&self) -> ParameterApplyResult {
         let held = self.config.lock().await;
         let [mut refused, mut without_effect] = self.ignored_replica_parameters(&held).await;
         let outcome = self.outcome.lock().await;
@@ -247,7 +247,7 @@ impl RunningMysql {
             let why = "the names of the existing tables need the other value";
             without_effect.insert(LOWER_CASE.to_owned(), why.to_owned());
         }
-        SettingsApplyStatus {
+        ParameterApplyResult {
             pending_restart: outcome.set_at_start.iter().any(differs),
             refused,
             without_effect,

@@ -18,8 +18,8 @@ use std::path::{Path, PathBuf};
 use quorate_engines::disk_usage::bytes_below;
 use quorate_engines::logs::EngineLogKind;
 use quorate_engines::{
-    EngineAccount, EngineError, EngineFolder, TlsFiles, TlsPem, durable_files, remove_leftovers,
-    stray_processes,
+    EngineError, EngineFolder, EngineOsAccount, TlsFiles, TlsPemBundle, durable_files,
+    remove_leftovers, stray_processes,
 };
 
 use crate::flavour::Flavour;
@@ -70,7 +70,7 @@ impl MysqlPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be too long.
-    pub fn new(root: &Path, account: &EngineAccount) -> Result<MysqlPaths, EngineError> {
+    pub fn new(root: &Path, account: &EngineOsAccount) -> Result<MysqlPaths, EngineError> {
         let folder = EngineFolder::new(root, account, SOCKET_NAME)?;
         Ok(MysqlPaths {
             home: folder.clone(),
@@ -82,7 +82,7 @@ impl MysqlPaths {
     ///
     /// # Errors
     /// As [`MysqlPaths::new`].
-    pub fn inner(self, root: &Path, account: &EngineAccount) -> Result<MysqlPaths, EngineError> {
+    pub fn inner(self, root: &Path, account: &EngineOsAccount) -> Result<MysqlPaths, EngineError> {
         Ok(MysqlPaths {
             home: self.home,
             ..MysqlPaths::new(root, account)?
@@ -151,7 +151,10 @@ impl MysqlPaths {
         self.root().join("upgrade-check")
     }
 
-    pub(crate) fn remove_upgrade_check(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub(crate) fn remove_upgrade_check(
+        &self,
+        account: &EngineOsAccount,
+    ) -> Result<(), EngineError> {
         let root = self.upgrade_check();
         if !root.exists() {
             return Ok(());
@@ -193,7 +196,7 @@ impl MysqlPaths {
     ///
     /// # Errors
     /// [`EngineError::Unreachable`] names the ancestor folder that the account cannot enter; [`EngineError::Io`].
-    pub fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn prepare(&self, account: &EngineOsAccount) -> Result<(), EngineError> {
         self.folder.prepare(account)
     }
 
@@ -203,9 +206,9 @@ impl MysqlPaths {
     /// [`EngineError::Io`].
     pub fn write_tls(
         &self,
-        account: &EngineAccount,
-        server: &TlsPem,
-        client: &TlsPem,
+        account: &EngineOsAccount,
+        server: &TlsPemBundle,
+        client: &TlsPemBundle,
     ) -> Result<(), EngineError> {
         self.server_tls().write(account, server)?;
         self.client_tls().write(account, client)
@@ -221,7 +224,7 @@ impl MysqlPaths {
     /// Also removes the relay log, unless the server has acknowledged those events to its primary (`has_answered`).
     pub(crate) async fn clear(
         &self,
-        account: &EngineAccount,
+        account: &EngineOsAccount,
         flavour: Flavour,
         has_answered: bool,
     ) -> Result<(), EngineError> {
@@ -260,7 +263,7 @@ impl MysqlPaths {
         Ok(())
     }
 
-    pub(crate) fn empty_tmp(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub(crate) fn empty_tmp(&self, account: &EngineOsAccount) -> Result<(), EngineError> {
         durable_files::remove_tree(&self.tmp())
             .map_err(EngineError::io(format!("empty {}", self.tmp().display())))?;
         account.make_private_dir(&self.tmp())

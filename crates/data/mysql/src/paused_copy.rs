@@ -11,13 +11,13 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use quorate_engines::{EngineError, blocking, make_open_dir};
 
-use crate::admin::{AdminConnection, identifier};
+use crate::admin::{MysqlAdminConnector, identifier};
 use crate::binlog::log_files;
-use crate::copy::{add_log, is_log};
+use crate::copy_strategy::{add_log, is_log};
 use crate::flavour::Flavour;
 use crate::read_only::{LOCK_WAIT_TIMEOUT, WAIT};
 use crate::running_server::RunningMysql;
-use crate::standby::NO_SUCH_TABLE;
+use crate::semi_sync::NO_SUCH_TABLE;
 
 /// Timeout for a server to pause: its threads first finish their system calls.
 const STAND_MAX: Duration = Duration::from_secs(10);
@@ -25,12 +25,12 @@ const MERGE_LACKS_TABLE: u16 = 1168;
 const POLL_EVERY: Duration = Duration::from_millis(1);
 
 /// An RAII guard that keeps a server's process paused until it is dropped.
-struct PauseGuard(Pid);
+struct ProcessPauseGuard(Pid);
 
-impl PauseGuard {
-    fn begin(pid: Pid) -> io::Result<PauseGuard> {
+impl ProcessPauseGuard {
+    fn begin(pid: Pid) -> io::Result<ProcessPauseGuard> {
         kill(pid, Signal::SIGSTOP)?;
-        let standing = PauseGuard(pid);
+        let standing = ProcessPauseGuard(pid);
         let since = Instant::now();
         while !is_stopped(pid)? {
             if since.elapsed() > STAND_MAX {
@@ -42,7 +42,7 @@ impl PauseGuard {
     }
 }
 
-impl Drop for PauseGuard {
+impl Drop for ProcessPauseGuard {
     fn drop(&mut self) {
         // A server that has ended meanwhile needs no signal.
         let _ = kill(self.0, Signal::SIGCONT);
@@ -79,7 +79,7 @@ impl RunningMysql {
         let announced = self.process().announce_pause();
         let copied = blocking(move || {
             let _announced = announced;
-            let _standing = PauseGuard::begin(pid)?;
+            let _standing = ProcessPauseGuard::begin(pid)?;
             copy_tree(&from, &to, |file| is_log(&from, file))?;
             let last = log_files(&from)?.pop().unwrap_or_default();
             add_log(&from, &to, &last, fs::metadata(from.join(&last))?.len())?;
@@ -95,7 +95,7 @@ impl RunningMysql {
 
     /// Waits for statements that change non-transactional tables, and blocks further ones while the returned session lasts. Crash
     /// recovery cannot undo half of such a statement, and the binlog would replay all of it.
-    async fn settle_tables(&self) -> Result<AdminConnection, EngineError> {
+    async fn settle_tables(&self) -> Result<MysqlAdminConnector, EngineError> {
         let locks = match self.flavour() {
             Flavour::Mariadb => ["START", "BLOCK_COMMIT"]
                 .map(|stage| format!("BACKUP STAGE {stage}"))

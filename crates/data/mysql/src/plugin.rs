@@ -22,7 +22,7 @@ use crate::server_extensions::own_folder;
 use crate::tools::{option, run};
 
 /// One of our server plugins.
-struct Plugin {
+struct BundledPlugin {
     /// The file name by which a MySQL or MariaDB server loads the plugin.
     name: &'static str,
     /// The compiled plugin. Empty if Quorate was built without a C compiler.
@@ -56,7 +56,7 @@ pub(crate) const AURORA_FILE: &str = "quorate_aurora.so";
 /// The oldest MySQL that gets the Aurora plugin. Older versions lack `CREATE FUNCTION IF NOT EXISTS`.
 const AURORA_SINCE: MysqlVersion = MysqlVersion(8, 0, 29);
 
-static AURORA: Plugin = Plugin {
+static AURORA: BundledPlugin = BundledPlugin {
     name: AURORA_FILE,
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_aurora.so")),
     trial: PluginCompatibilityTest::Answer {
@@ -65,7 +65,7 @@ static AURORA: Plugin = Plugin {
     },
     loss: "information_schema.replica_host_status, aurora_version and aurora_server_id",
 };
-static AURORA_OF_MYSQL: Plugin = Plugin {
+static AURORA_OF_MYSQL: BundledPlugin = BundledPlugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_aurora.so")),
     trial: PluginCompatibilityTest::Names {
         all: &[
@@ -82,7 +82,7 @@ static AURORA_OF_MYSQL: Plugin = Plugin {
     },
     ..AURORA
 };
-static TOKENS: Plugin = Plugin {
+static TOKENS: BundledPlugin = BundledPlugin {
     name: "quorate_iam.so",
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_iam.so")),
     trial: PluginCompatibilityTest::Answer {
@@ -92,7 +92,7 @@ static TOKENS: Plugin = Plugin {
     },
     loss: "AWSAuthenticationPlugin",
 };
-static TOKENS_OF_MYSQL: Plugin = Plugin {
+static TOKENS_OF_MYSQL: BundledPlugin = BundledPlugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_iam.so")),
     trial: PluginCompatibilityTest::Names {
         all: &[
@@ -113,7 +113,7 @@ static TOKENS_OF_MYSQL: Plugin = Plugin {
 /// The feature that users lose if a server does not load the plugin [`LIMITS`].
 pub(crate) const LIMITS_LOSS: &str = "the plugin that keeps SUPER and FILE from the master user";
 
-static LIMITS: Plugin = Plugin {
+static LIMITS: BundledPlugin = BundledPlugin {
     name: "quorate_limits.so",
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_limits.so")),
     trial: PluginCompatibilityTest::Answer {
@@ -124,7 +124,7 @@ static LIMITS: Plugin = Plugin {
     loss: LIMITS_LOSS,
 };
 
-static LIMITS_OF_MYSQL: Plugin = Plugin {
+static LIMITS_OF_MYSQL: BundledPlugin = BundledPlugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_limits.so")),
     trial: PluginCompatibilityTest::Preload,
     ..LIMITS
@@ -132,7 +132,7 @@ static LIMITS_OF_MYSQL: Plugin = Plugin {
 
 /// Our plugins that are available to a server, and their folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Plugins {
+pub(crate) struct AvailablePlugins {
     flavour: Flavour,
     /// The plugin folder, which also has the installation's plugins.
     pub(crate) folder: PathBuf,
@@ -144,14 +144,14 @@ pub(crate) struct Plugins {
     pub(crate) limits: bool,
 }
 
-impl Plugins {
+impl AvailablePlugins {
     /// The list of plugin files, as the server's configuration takes it.
     pub(crate) fn files(&self) -> String {
         let files = self.all().map(|plugin| plugin.name);
         files.collect::<Vec<_>>().join(";")
     }
 
-    fn all(&self) -> impl Iterator<Item = &'static Plugin> {
+    fn all(&self) -> impl Iterator<Item = &'static BundledPlugin> {
         let (aurora, tokens, limits) = match self.flavour {
             Flavour::Mariadb => (&AURORA, &TOKENS, &LIMITS),
             Flavour::Mysql => (&AURORA_OF_MYSQL, &TOKENS_OF_MYSQL, &LIMITS_OF_MYSQL),
@@ -166,7 +166,7 @@ impl Plugins {
     }
 
     /// Sets the plugin folder's path, which is named after the server's version and the plugins in it.
-    fn place(self, host: &MysqlEnvironment) -> Plugins {
+    fn place(self, host: &MysqlEnvironment) -> AvailablePlugins {
         let built: Vec<u8> = self
             .all()
             .flat_map(|plugin| plugin.built)
@@ -178,7 +178,7 @@ impl Plugins {
         };
         let name = format!("{server}-{}-{:016x}", host.install.version, fnv1a(&built));
         let folder = host.modules.join(name);
-        Plugins { folder, ..self }
+        AvailablePlugins { folder, ..self }
     }
 }
 
@@ -214,7 +214,7 @@ impl MysqlEnvironment {
     }
 }
 
-impl Plugin {
+impl BundledPlugin {
     /// Runs the plugin's compatibility checks that need no running server.
     fn check(&self, host: &MysqlEnvironment) -> Result<(), String> {
         if self.built.is_empty() {
@@ -285,10 +285,10 @@ pub(crate) async fn provide(
     host: &MysqlEnvironment,
     paths: &MysqlPaths,
     is_clusters: bool,
-) -> Option<Plugins> {
+) -> Option<AvailablePlugins> {
     let _one = TRYING.lock().await;
     let flavour = host.install.flavour;
-    let with = |aurora: bool, tokens: bool, limits: bool| Plugins {
+    let with = |aurora: bool, tokens: bool, limits: bool| AvailablePlugins {
         limits,
         flavour,
         folder: PathBuf::new(),
@@ -317,7 +317,7 @@ pub(crate) async fn provide(
 }
 
 /// Whether a plugin is available. If so, its folder exists afterwards.
-async fn provide_one(host: &MysqlEnvironment, paths: &MysqlPaths, alone: Plugins) -> bool {
+async fn provide_one(host: &MysqlEnvironment, paths: &MysqlPaths, alone: AvailablePlugins) -> bool {
     let alone = alone.place(host);
     if alone.folder.is_dir() {
         return true;
@@ -340,7 +340,7 @@ async fn provide_one(host: &MysqlEnvironment, paths: &MysqlPaths, alone: Plugins
 async fn make(
     host: &MysqlEnvironment,
     paths: &MysqlPaths,
-    plugins: &Plugins,
+    plugins: &AvailablePlugins,
 ) -> Result<(), String> {
     plugins.all().try_for_each(|plugin| plugin.check(host))?;
     let trial = trial_of(plugins);
@@ -365,13 +365,13 @@ async fn make(
     keep(&trial, &plugins.folder).map_err(failed)
 }
 
-fn fill_completely(host: &MysqlEnvironment, plugins: &Plugins) -> io::Result<()> {
+fn fill_completely(host: &MysqlEnvironment, plugins: &AvailablePlugins) -> io::Result<()> {
     let trial = trial_of(plugins);
     fill(host, &trial, plugins)?;
     keep(&trial, &plugins.folder)
 }
 
-fn trial_of(plugins: &Plugins) -> PathBuf {
+fn trial_of(plugins: &AvailablePlugins) -> PathBuf {
     plugins
         .folder
         .with_extension(std::process::id().to_string())
@@ -383,7 +383,7 @@ fn keep(trial: &Path, folder: &Path) -> io::Result<()> {
 }
 
 /// Fills a plugin folder with our plugins, and with symlinks to the installation's.
-fn fill(host: &MysqlEnvironment, folder: &Path, plugins: &Plugins) -> io::Result<()> {
+fn fill(host: &MysqlEnvironment, folder: &Path, plugins: &AvailablePlugins) -> io::Result<()> {
     make_folder(&host.modules)?;
     if folder.exists() {
         fs::remove_dir_all(folder)?;

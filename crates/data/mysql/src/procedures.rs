@@ -265,7 +265,9 @@ async fn value_of(server: &RunningMysql, name: &str) -> Result<Option<u64>, Engi
     let query = format!("SELECT CAST(value AS CHAR) AS value FROM {TABLE} WHERE name = '{name}'");
     let rows = match server.ask("read the users' configuration", &query).await {
         // The settings table is missing on a replica that an earlier release created, or if a user dropped it.
-        Err(error) if error.mysql_code() == Some(super::standby::NO_SUCH_TABLE) => return Ok(None),
+        Err(error) if error.mysql_code() == Some(super::semi_sync::NO_SUCH_TABLE) => {
+            return Ok(None);
+        }
         rows => rows?,
     };
     Ok(text(&rows, "value").and_then(|value| value.parse().ok()))

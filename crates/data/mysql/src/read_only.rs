@@ -7,7 +7,7 @@ use quorate_engines::EngineError;
 
 use crate::admin::identifier;
 use crate::flavour::Flavour;
-use crate::parameter_names::READ_ONLY;
+use crate::parameter_translation::READ_ONLY;
 use crate::running_server::RunningMysql;
 use crate::{ADMIN_USER, REPLICATION_USER};
 

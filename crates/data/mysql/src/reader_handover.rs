@@ -10,7 +10,7 @@ use crate::replication::text;
 use crate::running_server::{RunningMysql, of_clients};
 
 /// The SQL condition for a session that runs nothing, and has neither a transaction nor a lock. Readers track metadata locks
-/// (`blockers`).
+/// (`applier_blockers`).
 const IS_IDLE: &str = "command = 'Sleep'
     AND id NOT IN (SELECT trx_mysql_thread_id FROM information_schema.innodb_trx)
     AND id NOT IN (SELECT processlist_id FROM performance_schema.metadata_locks

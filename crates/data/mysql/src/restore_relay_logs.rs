@@ -12,17 +12,17 @@ use std::path::{Path, PathBuf};
 use quorate_base::UnixMillis;
 
 use crate::binlog::{
-    BinlogEventKind, BinlogReader, BinlogTransaction, MAGIC, previous, start_of_stream,
+    BinlogEventKind, BinlogReader, BinlogTransactionHeader, MAGIC, previous, start_of_stream,
 };
 use crate::gtid_domains::is_domain;
 use crate::gtid_set::GtidSet;
-use crate::logged_event_status::ScheduledEventStatuses;
+use crate::scheduled_event_status::ScheduledEventStatuses;
 
 /// The archived binlog of one primary. After a promotion, the archive continues with the new primary's binlog.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ArchivedBinlog {
+pub struct ArchivedPrimaryBinlog {
     /// The binlog's files, in order.
-    pub files: Vec<BinlogFile>,
+    pub files: Vec<ArchivedBinlogFile>,
     /// Whether this primary's binlog was archived after the restore's target time. If so, the archived log between the previous
     /// primary's binlog and this one was not fetched.
     pub is_later: bool,
@@ -32,7 +32,7 @@ pub struct ArchivedBinlog {
 
 /// One file of an archived log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BinlogFile {
+pub struct ArchivedBinlogFile {
     /// The path of the binlog file.
     pub path: PathBuf,
     /// Bytes archived before the restore's target time. They are replayed whatever their timestamps, because sessions may set
@@ -83,7 +83,7 @@ impl RestoreRelayLogs {
     /// `has`. Removes each archived binlog file once it is consumed. Blocks.
     pub(crate) fn write(
         (folder, stem): (&Path, &'static str),
-        legs: &[ArchivedBinlog],
+        legs: &[ArchivedPrimaryBinlog],
         has: GtidSet,
         until: ReplayTarget,
     ) -> io::Result<RestoreRelayLogs> {
@@ -102,7 +102,7 @@ impl RestoreRelayLogs {
             events: ScheduledEventStatuses::default(),
         };
         let previous_of =
-            |file: Option<&BinlogFile>| file.map(|file| previous(&file.path)).transpose();
+            |file: Option<&ArchivedBinlogFile>| file.map(|file| previous(&file.path)).transpose();
         for (at, leg) in legs.iter().enumerate() {
             // Each leg is one primary's binlog. If that primary crashed, the leg may end with transactions that must not be
             // replayed. Its successor never got them, or it rolled them back at its next start.
@@ -132,7 +132,7 @@ impl RestoreRelayLogs {
     /// `of_next_leg` bound them: the GTIDs executed before the next file, and before the next primary's binlog.
     fn add(
         &mut self,
-        file: &BinlogFile,
+        file: &ArchivedBinlogFile,
         of_next_file: Option<&GtidSet>,
         of_next_leg: Option<&GtidSet>,
     ) -> io::Result<RelayCopyStopReason> {
@@ -193,7 +193,7 @@ impl RestoreRelayLogs {
         Ok(left)
     }
 
-    fn count(&mut self, begun: &BinlogTransaction) {
+    fn count(&mut self, begun: &BinlogTransactionHeader) {
         // A MariaDB GTID position implies all lower sequence numbers.
         let first = if is_domain(&begun.server) {
             1

@@ -6,29 +6,31 @@ use std::time::{Duration, Instant};
 
 use mysql_async::Row;
 use quorate_base::Backoff;
-use quorate_engines::{EngineAccount, EngineError, EngineProcess, ExitKind, durable_files, millis};
+use quorate_engines::{
+    EngineError, EngineExitKind, EngineOsAccount, EngineProcess, durable_files, millis,
+};
 use tokio::sync::Mutex;
 
-use crate::admin::{AdminConnection, literal};
-use crate::binlog_retention::ServerStartTimes;
+use crate::admin::{MysqlAdminConnector, literal};
+use crate::binlog_retention::BinlogRestartTimes;
 use crate::binlog_scan::BinlogScanPosition;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig, MysqlRole};
 use crate::error::mysql_error;
-use crate::external_source::ReplicationAttempt;
+use crate::external_source::ExternalReplicationAttempt;
 use crate::flavour::Flavour;
 use crate::install::{MysqlInstall, MysqlVersion};
-use crate::internal_accounts::{AccountWatch, AdminAccount};
-use crate::logged_event_status::ScheduledEventStatuses;
+use crate::internal_accounts::{AdminAccount, InternalAccountMonitor};
 use crate::nondeterministic_statements::DIFFERS;
-use crate::parameter_names::READ_ONLY;
+use crate::parameter_translation::READ_ONLY;
 use crate::parameters::ParameterStatus;
 use crate::paths::MysqlPaths;
-use crate::read_replica::ReplicaSettings;
+use crate::read_replica_parameters::ReadReplicaParameterState;
+use crate::scheduled_event_status::ScheduledEventStatuses;
 use crate::scheduled_events::restore_event_status;
+use crate::semi_sync::{NO_SUCH_THREAD, waits};
 use crate::server_extensions::ServerExtensions;
-use crate::standby::{NO_SUCH_THREAD, waits};
 use crate::table_repair::repair_tables;
-use crate::{ADMIN_USER, memory_tables, table_case};
+use crate::{ADMIN_USER, memory_tables, table_name_case};
 
 const READY_POLL_BACKOFF: Backoff = Backoff::from_millis(5, 50);
 
@@ -41,25 +43,25 @@ pub struct RunningMysql {
     process: EngineProcess,
     install: MysqlInstall,
     paths: MysqlPaths,
-    account: EngineAccount,
+    account: EngineOsAccount,
     pub(crate) config: Mutex<MysqlConfig>,
     pub(crate) additions: ServerExtensions,
     pub(crate) outcome: Mutex<ParameterStatus>,
     /// None unless the server is a read replica.
-    pub(crate) replica: Mutex<Option<ReplicaSettings>>,
-    started: ServerStartTimes,
+    pub(crate) replica: Mutex<Option<ReadReplicaParameterState>>,
+    started: BinlogRestartTimes,
     /// Whether the server started as a replica with MEMORY tables, and so lacks some of their rows.
     lacks_memory_rows: bool,
-    admin: AdminConnection,
+    admin: MysqlAdminConnector,
     /// Whether the server has errant transactions, which its intended source lacks.
     stray: AtomicBool,
     /// A separate connection for binlog queries: they wait while commits wait for a standby, and nothing else may wait with them.
-    log_admin: AdminConnection,
-    account_watch: AccountWatch,
+    log_admin: MysqlAdminConnector,
+    account_watch: InternalAccountMonitor,
     /// How far the binlog has been scanned for non-deterministic statements.
     scanned_through: Mutex<Option<BinlogScanPosition>>,
     /// The latest attempt to replicate from an external source.
-    applying: Mutex<Option<ReplicationAttempt>>,
+    applying: Mutex<Option<ExternalReplicationAttempt>>,
 }
 
 /// The SQL condition that selects users' connections.
@@ -80,23 +82,23 @@ impl RunningMysql {
         process: EngineProcess,
         install: MysqlInstall,
         paths: MysqlPaths,
-        account: EngineAccount,
+        account: EngineOsAccount,
         (config, outcome, additions, started): (
             MysqlConfig,
             ParameterStatus,
             ServerExtensions,
-            ServerStartTimes,
+            BinlogRestartTimes,
         ),
         lacks_memory_rows: bool,
         (admin, admin_password): (AdminAccount, &str),
     ) -> RunningMysql {
         let flavour = install.flavour;
-        let first = AdminConnection::new(flavour, &paths.socket(), admin_password);
+        let first = MysqlAdminConnector::new(flavour, &paths.socket(), admin_password);
         let connection = || first.another();
         RunningMysql {
             admin: connection(),
             log_admin: connection(),
-            account_watch: AccountWatch::new(admin, connection()),
+            account_watch: InternalAccountMonitor::new(admin, connection()),
             outcome: Mutex::new(outcome),
             config: Mutex::new(config),
             replica: Mutex::new(None),
@@ -114,7 +116,7 @@ impl RunningMysql {
     }
 
     /// Opens a separate administrator session, for statements that are slow or hold locks.
-    pub(crate) fn session(&self) -> AdminConnection {
+    pub(crate) fn session(&self) -> MysqlAdminConnector {
         self.admin.another()
     }
 
@@ -123,7 +125,7 @@ impl RunningMysql {
         self.account.write_private(file, &self.admin.option_file())
     }
 
-    pub(crate) fn account(&self) -> &EngineAccount {
+    pub(crate) fn account(&self) -> &EngineOsAccount {
         &self.account
     }
 
@@ -131,15 +133,15 @@ impl RunningMysql {
         &self.scanned_through
     }
 
-    pub(crate) fn account_watch(&self) -> &AccountWatch {
+    pub(crate) fn account_watch(&self) -> &InternalAccountMonitor {
         &self.account_watch
     }
 
-    pub(crate) fn started(&self) -> ServerStartTimes {
+    pub(crate) fn started(&self) -> BinlogRestartTimes {
         self.started
     }
 
-    pub(crate) fn applying(&self) -> &Mutex<Option<ReplicationAttempt>> {
+    pub(crate) fn applying(&self) -> &Mutex<Option<ExternalReplicationAttempt>> {
         &self.applying
     }
 
@@ -164,7 +166,7 @@ impl RunningMysql {
     ///
     /// # Errors
     /// As [`EngineProcess::stop`].
-    pub async fn stop(&self, within: Duration) -> Result<ExitKind, EngineError> {
+    pub async fn stop(&self, within: Duration) -> Result<EngineExitKind, EngineError> {
         match tokio::time::timeout(QUIET_MAX, self.drain_for_shutdown()).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!(%error, "a server stops in the middle of its work"),
@@ -217,8 +219,8 @@ impl RunningMysql {
         loop {
             if let Some(kind) = self.process.exit() {
                 let error = self.process.explain_end(&kind);
-                if let Some(value) = table_case::named_by(&error) {
-                    table_case::record_table_case(&self.paths.data(), Some(value))?;
+                if let Some(value) = table_name_case::named_by(&error) {
+                    table_name_case::record_table_case(&self.paths.data(), Some(value))?;
                 }
                 return Err(error);
             }
@@ -290,7 +292,7 @@ impl RunningMysql {
         self.take(&held, EVENT_SCHEDULER).await
     }
 
-    /// Makes the server read-only again, undoing `lead`. It must restart before it replicates, or it would not log what it
+    /// Makes the server read-only again, undoing `make_writable`. It must restart before it replicates, or it would not log what it
     /// applies.
     ///
     /// # Errors

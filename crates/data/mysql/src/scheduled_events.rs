@@ -7,8 +7,8 @@ use quorate_engines::EngineError;
 
 use crate::admin::{identifier, literal};
 use crate::flavour::Flavour;
-use crate::logged_event_status::ScheduledEventStatuses;
 use crate::running_server::RunningMysql;
+use crate::scheduled_event_status::ScheduledEventStatuses;
 
 const LIST: &str = "mysql.rds_disabled_events";
 

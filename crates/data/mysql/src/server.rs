@@ -3,26 +3,26 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use quorate_engines::supervisor::{Signal, SupervisorProgram};
+use quorate_engines::guard::{EngineGuardProgram, Signal};
 use quorate_engines::{
-    CgroupLimits, EngineAccount, EngineError, EngineProcess, LaunchOptions, MountView,
+    CgroupLimits, EngineError, EngineLaunchOptions, EngineMountSpec, EngineOsAccount, EngineProcess,
 };
 
 use crate::admin::{plain_session, quiet_session};
-use crate::binlog_retention::ServerStartTimes;
-use crate::buffer_pool::require_fit;
+use crate::binlog_retention::BinlogRestartTimes;
+use crate::buffer_pool_check::require_fit;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig};
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
 use crate::internal_accounts::AdminAccount;
-use crate::parameter_names::fitting;
+use crate::parameter_translation::fitting;
 use crate::parameters::ParameterStatus;
 use crate::paths::MysqlPaths;
+use crate::pitr_replay::START_MAX;
 use crate::read_only::UNLOGGED;
-use crate::replay::START_MAX;
 use crate::running_server::RunningMysql;
 use crate::server_extensions::ServerExtensions;
-use crate::table_case::{self, LOWER_CASE};
+use crate::table_name_case::{self, LOWER_CASE};
 use crate::{memory_tables, plugin};
 
 /// The installation, account and supervisor program that all MySQL or MariaDB servers of a node share.
@@ -31,9 +31,9 @@ pub struct MysqlEnvironment {
     /// The engine's executables.
     pub install: MysqlInstall,
     /// The account that the servers run as.
-    pub account: EngineAccount,
+    pub account: EngineOsAccount,
     /// The supervisor program under which the servers and tools run.
-    pub guard: SupervisorProgram,
+    pub guard: EngineGuardProgram,
     /// The folder of Quorate's plugins and libraries that servers load.
     pub modules: PathBuf,
 }
@@ -41,7 +41,7 @@ pub struct MysqlEnvironment {
 impl MysqlEnvironment {
     /// Describes the mounts with which the engine's executables run. They include the server's folder, its socket folder, and
     /// Quorate's plugins.
-    pub(crate) fn view(&self, paths: &MysqlPaths) -> MountView {
+    pub(crate) fn view(&self, paths: &MysqlPaths) -> EngineMountSpec {
         let folder = paths.home();
         let socket = paths.folder().socket();
         let MysqlInstall {
@@ -107,7 +107,7 @@ impl MysqlServer {
     }
 
     /// The account that the server runs as.
-    pub(crate) fn account(&self) -> &EngineAccount {
+    pub(crate) fn account(&self) -> &EngineOsAccount {
         &self.host.account
     }
 
@@ -132,7 +132,7 @@ impl MysqlServer {
         };
         match attempt(config.clone()).await {
             // The first attempt has recorded the value that the data needs.
-            Err(error) if table_case::named_by(&error).is_some() => attempt(config).await,
+            Err(error) if table_name_case::named_by(&error).is_some() => attempt(config).await,
             started => started,
         }
     }
@@ -166,7 +166,8 @@ impl MysqlServer {
             view.is_offline = true;
             parameters.insert(EVENT_SCHEDULER.to_owned(), String::from("OFF"));
         }
-        let table_case = table_case::needed(flavour, &paths.data(), parameters.get(LOWER_CASE))?;
+        let table_case =
+            table_name_case::needed(flavour, &paths.data(), parameters.get(LOWER_CASE))?;
         let (config, outcome) = ParameterStatus::at_start(
             MysqlConfig {
                 parameters,
@@ -195,8 +196,8 @@ impl MysqlServer {
         if lacks_rows {
             command.extend(memory_tables::options(flavour));
         }
-        let started = ServerStartTimes::now(&paths.data());
-        let process = EngineProcess::launch(LaunchOptions {
+        let started = BinlogRestartTimes::now(&paths.data());
+        let process = EngineProcess::launch(EngineLaunchOptions {
             guard: &self.host.guard,
             account,
             folder: paths.folder(),

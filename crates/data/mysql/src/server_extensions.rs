@@ -7,16 +7,16 @@ use quorate_engines::{EngineError, output_of};
 
 use crate::flavour::Flavour;
 use crate::paths::MysqlPaths;
-use crate::plugin::Plugins;
+use crate::plugin::AvailablePlugins;
 use crate::running_server::RunningMysql;
 use crate::server::MysqlEnvironment;
-use crate::{collations, plugin, semi_sync_module};
+use crate::{collation_compat, plugin, semi_sync_preload};
 
 /// The plugins, collation and preloaded module that Quorate can add to a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ServerExtensions {
     /// The installation's plugins and ours.
-    pub(crate) plugins: Option<Plugins>,
+    pub(crate) plugins: Option<AvailablePlugins>,
     /// The folder with the installation's collations and MySQL 8's default one.
     pub(crate) collations: Option<PathBuf>,
     /// The preloaded library that keeps a commit's wait for the standby from ending early.
@@ -34,13 +34,13 @@ impl ServerExtensions {
             return ServerExtensions {
                 plugins: plugin::provide(host, paths, is_clusters).await,
                 collations: None,
-                in_step: semi_sync_module::provide(host),
+                in_step: semi_sync_preload::provide(host),
             };
         }
         ServerExtensions {
             plugins: plugin::provide(host, paths, is_clusters).await,
-            collations: collations::provide(host),
-            in_step: semi_sync_module::provide(host).filter(|_| !is_clusters),
+            collations: collation_compat::provide(host),
+            in_step: semi_sync_preload::provide(host).filter(|_| !is_clusters),
         }
     }
 }
@@ -63,7 +63,7 @@ impl MysqlEnvironment {
                 self.lacks_aurora_tables()
                     .unwrap_or_else(|| without("the tables that Aurora's drivers read"))
             }),
-            semi_sync_module::provide(self)
+            semi_sync_preload::provide(self)
                 .is_none()
                 .then(|| without(in_step)),
         ];

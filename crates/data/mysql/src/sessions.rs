@@ -4,9 +4,9 @@ use async_trait::async_trait;
 use mysql_async::Row;
 use quorate_engines::{EngineError, SessionMonitor, SessionWaitEvent, UserSession};
 
-use crate::admin::AdminConnection;
+use crate::admin::MysqlAdminConnector;
 use crate::running_server::of_clients;
-use crate::standby::USER_PREFIX;
+use crate::semi_sync::USER_PREFIX;
 use crate::table_checksums::column;
 use crate::{Flavour, REPLICATION_USER};
 
@@ -19,7 +19,7 @@ const ONLY_HOLDERS: &str = "SELECT r.trx_mysql_thread_id, MIN(b.trx_mysql_thread
 const COMMIT: &str = "IO:Commit";
 
 pub(crate) struct MysqlSessionMonitor {
-    pub(crate) connection: AdminConnection,
+    pub(crate) connection: MysqlAdminConnector,
     pub(crate) flavour: Flavour,
 }
 

@@ -6,12 +6,12 @@ use std::path::Path;
 use quorate_engines::smoke_test::{
     STEP_WAIT, SmokeTestEnvironment, SmokeTestError, during, free_address, secret, wait_followed,
 };
-use quorate_engines::{CgroupLimits, EngineError, SettingInfo};
+use quorate_engines::{CgroupLimits, EngineError, EngineParameterInfo};
 
 use crate::{
-    BootstrapSettings, MysqlConfig, MysqlEnvironment, MysqlInstall, MysqlPaths, MysqlRole,
-    MysqlServer, PasswordHash, RunningMysql, SemiSyncRole, SourceSettings, bootstrap, follow,
-    follow_state, install_in_place, password_hash, server_id, sha2_hash,
+    FollowerSourceSettings, MysqlConfig, MysqlEnvironment, MysqlInitialAccounts, MysqlInstall,
+    MysqlPaths, MysqlRole, MysqlServer, PasswordHash, RunningMysql, SemiSyncRole, bootstrap,
+    follow, follow_state, install_in_place, password_hash, server_id, sha2_hash,
 };
 
 /// Smoke-tests a MySQL or MariaDB installation. Returns the features that it lacks, one sentence each.
@@ -52,7 +52,7 @@ pub async fn try_mysql(
 pub async fn describe_mysql(
     bench: &SmokeTestEnvironment,
     install: &MysqlInstall,
-) -> Result<Vec<SettingInfo>, SmokeTestError> {
+) -> Result<Vec<EngineParameterInfo>, SmokeTestError> {
     let host = mysql_host(bench, install);
     let described = async {
         let [folder, _] = bench.members();
@@ -111,7 +111,7 @@ async fn follow_mysql(
         source.write_trial_mark().await?;
         follow(
             &follower,
-            &SourceSettings::new(source.config().await.listen),
+            &FollowerSourceSettings::new(source.config().await.listen),
         )
         .await?;
         wait_followed(has_it).await
@@ -127,7 +127,7 @@ async fn make_accounts(
 ) -> Result<(), EngineError> {
     let password = secret();
     let hash = format!("{} {}", sha2_hash(&password), password_hash(&password));
-    let want = BootstrapSettings {
+    let want = MysqlInitialAccounts {
         master_user: String::from("trial"),
         master_hash: PasswordHash::parse(&hash)?,
         follower_subject: bench.follower_subject.clone(),

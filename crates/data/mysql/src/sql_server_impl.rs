@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use quorate_engines::{
-    ArchivedLogPosition, ChecksumCursor, Cutover, EngineError, EngineProcess, ExitKind, LogRanges,
-    LogUsage, ReceivedTransaction, ServerActivityStats, SessionMonitor, SettingsApplyStatus,
-    SqlServer, StopMode, TableChecksums, TemporaryFiles, UpgradeTool, answers_login,
+    ArchivedLogPosition, ChecksumCursor, CutoverOperations, EngineError, EngineExitKind,
+    EngineProcess, LastRelayLogTransaction, NewLogFileRanges, ParameterApplyResult,
+    ServerActivityStats, SessionMonitor, SqlServer, StopMode, TableChecksumPass,
+    TemporaryFileUsage, TransactionLogUsage, UpgradeTool, answers_login,
 };
 use rand::Rng;
 
@@ -39,7 +40,7 @@ impl SqlServer for RunningMysql {
         }))
     }
 
-    fn cutover(&self) -> &dyn Cutover {
+    fn cutover(&self) -> &dyn CutoverOperations {
         self
     }
 
@@ -55,7 +56,7 @@ impl SqlServer for RunningMysql {
         self.wait_ready(within).await
     }
 
-    async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError> {
+    async fn stop(&self, mode: StopMode, within: Duration) -> Result<EngineExitKind, EngineError> {
         match mode {
             StopMode::Fast => self.stop(within).await,
             StopMode::Immediate => Ok(self.process().kill().await),
@@ -71,7 +72,7 @@ impl SqlServer for RunningMysql {
         self.run("reload the certificates", reload).await
     }
 
-    async fn settings_taken(&self) -> Result<SettingsApplyStatus, EngineError> {
+    async fn settings_taken(&self) -> Result<ParameterApplyResult, EngineError> {
         Ok(self.settings_taken().await)
     }
 
@@ -117,7 +118,7 @@ impl SqlServer for RunningMysql {
         Ok(text(&rows, "Value").and_then(|lsn| lsn.parse().ok()))
     }
 
-    async fn received_transaction(&self) -> Result<Option<ReceivedTransaction>, EngineError> {
+    async fn received_transaction(&self) -> Result<Option<LastRelayLogTransaction>, EngineError> {
         crate::replication::last_received(self).await
     }
 
@@ -125,14 +126,14 @@ impl SqlServer for RunningMysql {
         super::activity::read(self).await
     }
 
-    async fn log_usage(&self) -> Result<LogUsage, EngineError> {
-        Ok(LogUsage {
+    async fn log_usage(&self) -> Result<TransactionLogUsage, EngineError> {
+        Ok(TransactionLogUsage {
             binlog_bytes: Some(super::binlog_retention::log_bytes(self).await? as f64),
-            ..LogUsage::default()
+            ..TransactionLogUsage::default()
         })
     }
 
-    async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError> {
+    async fn temporary_files(&self) -> Result<TemporaryFileUsage, EngineError> {
         temporary_files::measure(self).await
     }
 
@@ -186,7 +187,7 @@ impl SqlServer for RunningMysql {
         &self,
         from: Option<ChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksums, EngineError> {
+    ) -> Result<TableChecksumPass, EngineError> {
         self.checksums(from, deadline).await
     }
 
@@ -205,7 +206,7 @@ impl SqlServer for RunningMysql {
         after: &ArchivedLogPosition,
         end: &ArchivedLogPosition,
         bytes_max: u64,
-    ) -> Result<LogRanges<ArchivedLogPosition>, EngineError> {
+    ) -> Result<NewLogFileRanges<ArchivedLogPosition>, EngineError> {
         let (ArchivedLogPosition::Mariadb(after), ArchivedLogPosition::Mariadb(end)) = (after, end)
         else {
             return Err(ArchivedLogPosition::of_another_engine());

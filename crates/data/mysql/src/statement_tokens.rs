@@ -1,14 +1,14 @@
 //! The words of a logged statement, in a form that tells keywords from names and texts.
 
-use quorate_sql_lexer::{Dialect, Token, TokenKind, Tokens};
+use quorate_sql_lexer::{Dialect, SqlTokenIterator, Token, TokenKind};
 
 /// Iterates over a statement's tokens: lower-cased words and punctuation. A quoted token begins with a backtick, and has no
 /// closing one.
-pub(crate) struct StatementTokens<'a>(Tokens<'a>);
+pub(crate) struct StatementTokens<'a>(SqlTokenIterator<'a>);
 
 impl StatementTokens<'_> {
     pub(crate) fn of(statement: &[u8]) -> StatementTokens<'_> {
-        StatementTokens(Tokens::new(statement, Dialect::Mysql))
+        StatementTokens(SqlTokenIterator::new(statement, Dialect::Mysql))
     }
 
     /// The tokens, each with the position of its end in the statement.

@@ -5,14 +5,15 @@ use std::time::{Duration, Instant};
 
 use mysql_async::{Row, Value};
 use quorate_engines::{
-    ChecksumComparison, ChecksumCursor, ChecksumQuery, EngineError, TableChecksums, blocking,
+    ChecksumComparison, ChecksumCursor, ChecksumQueryResult, EngineError, TableChecksumPass,
+    blocking,
 };
 
-use crate::admin::{AdminConnection, identifier};
+use crate::admin::{MysqlAdminConnector, identifier};
 use crate::binlog_archiving::logged_by;
-use crate::changed_tables::{ChangedTables, SnapshotBinlogWindow};
+use crate::changed_tables::{SnapshotBinlogWindow, TablesChangedNearSnapshot};
 use crate::flavour::Flavour;
-use crate::replay::parse_transactions;
+use crate::pitr_replay::parse_transactions;
 use crate::running_server::RunningMysql;
 
 const DOING: &str = "take checksums";
@@ -43,7 +44,7 @@ const KEY_TYPES: &str = "'tinyint', 'smallint', 'mediumint', 'int', 'bigint', 'd
     'varbinary', 'date', 'datetime', 'timestamp', 'uuid'";
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct ChecksumTable {
+struct TableToChecksum {
     database: String,
     name: String,
     engine: String,
@@ -52,8 +53,8 @@ struct ChecksumTable {
 
 /// The two sessions of a checksum pass: one holds the snapshot, and the other reads the current table definitions.
 struct ChecksumSessions {
-    held: AdminConnection,
-    definitions: AdminConnection,
+    held: MysqlAdminConnector,
+    definitions: MysqlAdminConnector,
     deadline: Instant,
 }
 
@@ -66,15 +67,15 @@ impl RunningMysql {
         &self,
         from: Option<ChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksums, EngineError> {
+    ) -> Result<TableChecksumPass, EngineError> {
         let flavour = self.flavour();
         let reader = ChecksumSessions::open(self, deadline).await?;
         let before = parse_transactions(flavour, &one(&reader.held, logged_by(flavour)).await?);
         tokio::time::sleep(SETTLE).await;
-        let mut sums = TableChecksums {
+        let mut sums = TableChecksumPass {
             is_from_start: from.is_none(),
             seen: reader.take_snapshot(flavour).await?,
-            ..TableChecksums::default()
+            ..TableChecksumPass::default()
         };
         // MySQL cannot tell which of the transactions that were committing are in the checksum's snapshot. So record the binlog's
         // end, as an upper bound on them.
@@ -84,7 +85,7 @@ impl RunningMysql {
         };
         let from = from.unwrap_or_default();
         let tables = reader.tables().await?;
-        let is_due = |table: &&ChecksumTable| {
+        let is_due = |table: &&TableToChecksum| {
             (&table.database, &table.name) >= (&from.database, &from.table)
         };
         for table in tables.iter().filter(is_due) {
@@ -102,7 +103,7 @@ impl RunningMysql {
             unsure_until,
         };
         let data = self.paths().data();
-        let touched = blocking(move || ChangedTables::read(&data, &window)).await;
+        let touched = blocking(move || TablesChangedNearSnapshot::read(&data, &window)).await;
         let touched = touched.map_err(EngineError::io(DOING))?;
         if touched.has_unsure_rows() {
             let rows = self.session().ask_within(SLOW_MAX, DOING, CASCADED).await?;
@@ -114,7 +115,7 @@ impl RunningMysql {
                 cascaded.contains(&(part.database.clone(), part.table.clone()))
             });
         }
-        let is_outside_innodb = |part: &ChecksumQuery| {
+        let is_outside_innodb = |part: &ChecksumQueryResult| {
             let found = tables
                 .binary_search_by_key(&(&part.database, &part.table), |t| (&t.database, &t.name));
             found.is_ok_and(|at| tables[at].engine != "InnoDB")
@@ -129,7 +130,10 @@ impl RunningMysql {
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-    pub async fn compare(&self, sums: &TableChecksums) -> Result<ChecksumComparison, EngineError> {
+    pub async fn compare(
+        &self,
+        sums: &TableChecksumPass,
+    ) -> Result<ChecksumComparison, EngineError> {
         let session = self.session();
         let mut answers = Vec::new();
         session.ask(DOING, SESSION).await?;
@@ -191,15 +195,15 @@ impl ChecksumSessions {
         Ok(seen)
     }
 
-    async fn tables(&self) -> Result<Vec<ChecksumTable>, EngineError> {
+    async fn tables(&self) -> Result<Vec<TableToChecksum>, EngineError> {
         let rows = self.definitions.ask_within(SLOW_MAX, DOING, TABLES).await?;
-        let table = |row: &Row| ChecksumTable {
+        let table = |row: &Row| TableToChecksum {
             database: column(row, 0),
             name: column(row, 1),
             engine: column(row, 2),
             row_bytes: column(row, 3).parse().unwrap_or(0),
         };
-        let mut tables: Vec<ChecksumTable> = rows.iter().map(table).collect();
+        let mut tables: Vec<TableToChecksum> = rows.iter().map(table).collect();
         tables.sort();
         Ok(tables)
     }
@@ -207,11 +211,11 @@ impl ChecksumSessions {
     /// Checksums a table range by range, from a given key. Returns where it stopped, unless it reached the table's end.
     async fn read(
         &self,
-        table: &ChecksumTable,
+        table: &TableToChecksum,
         mut key: Option<String>,
-        sums: &mut TableChecksums,
+        sums: &mut TableChecksumPass,
     ) -> Result<Option<ChecksumCursor>, EngineError> {
-        let part = |query, answer| ChecksumQuery {
+        let part = |query, answer| ChecksumQueryResult {
             database: table.database.clone(),
             table: table.name.clone(),
             query,
@@ -256,7 +260,7 @@ impl ChecksumSessions {
     /// first key.
     async fn rows(
         &self,
-        table: &ChecksumTable,
+        table: &TableToChecksum,
         from: Option<&str>,
     ) -> Result<(String, String, Option<String>), EngineError> {
         let named = format!(
@@ -310,7 +314,7 @@ impl ChecksumSessions {
     }
 
     /// The first column of the primary key, if the table can be read by ranges of it.
-    async fn key(&self, table: &ChecksumTable) -> Result<Option<String>, EngineError> {
+    async fn key(&self, table: &TableToChecksum) -> Result<Option<String>, EngineError> {
         let is_named = table.is_named();
         let query = format!(
             "SELECT column_name FROM information_schema.columns WHERE {is_named} AND data_type IN ({KEY_TYPES}) AND column_name = \
@@ -322,7 +326,7 @@ impl ChecksumSessions {
     }
 }
 
-impl ChecksumTable {
+impl TableToChecksum {
     /// The SQL condition that selects this table's rows in `information_schema`.
     fn is_named(&self) -> String {
         let [database, name] = [&self.database, &self.name].map(hex::encode);
@@ -330,7 +334,7 @@ impl ChecksumTable {
     }
 }
 
-async fn one(session: &AdminConnection, query: &str) -> Result<String, EngineError> {
+async fn one(session: &MysqlAdminConnector, query: &str) -> Result<String, EngineError> {
     Ok(first(&session.ask(DOING, query).await?))
 }
 

@@ -9,11 +9,11 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use quorate_engines::disk_usage::{BLOCK_BYTES, bytes_below};
-use quorate_engines::{EngineError, TemporaryFiles, blocking};
+use quorate_engines::{EngineError, TemporaryFileUsage, blocking};
 
-use crate::open_files::map_deleted;
 use crate::running_server::RunningMysql;
-use crate::standby::NO_SUCH_THREAD;
+use crate::semi_sync::NO_SUCH_THREAD;
+use crate::server_open_files::map_deleted;
 use crate::{ADMIN_USER, REPLICATION_USER};
 
 /// The file of InnoDB's shared temporary tablespace, as `innodb_temp_data_file_path` names it.
@@ -23,7 +23,7 @@ const SHARED: &str = "ibtmp1";
 const END_WAIT: Duration = Duration::from_secs(1);
 const END_POLL: Duration = Duration::from_millis(10);
 
-pub(crate) async fn measure(server: &RunningMysql) -> Result<TemporaryFiles, EngineError> {
+pub(crate) async fn measure(server: &RunningMysql) -> Result<TemporaryFileUsage, EngineError> {
     let process = server.process();
     let pid = process.pid().ok_or_else(|| process.not_running())?;
     let folder = server.paths().tmp();
@@ -34,7 +34,7 @@ pub(crate) async fn measure(server: &RunningMysql) -> Result<TemporaryFiles, Eng
         let nameless: u64 = map_deleted((pid, &account), is_temporary, bytes)?
             .iter()
             .sum();
-        Ok(TemporaryFiles {
+        Ok(TemporaryFileUsage {
             session_bytes: nameless + bytes_below(&folder, |path| path == Path::new(SHARED))?,
             shared_bytes: bytes_below(&folder, |path| path != Path::new(SHARED))?,
         })

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::supervisor::{SupervisedCommand, SupervisorExit};
-use quorate_engines::{EngineError, LogTail, NO_SPACE, stray_processes};
+use quorate_engines::guard::{GuardedCommand, GuardedEngineExit};
+use quorate_engines::{EngineError, EngineStartupLog, NO_SPACE, stray_processes};
 
 use crate::flavour::Flavour;
 use crate::paths::MysqlPaths;
@@ -105,8 +105,8 @@ async fn run_with(
 ) -> Result<(), EngineError> {
     let data = paths.data();
     let log = paths.root().join("log").join(format!("{tool}.log"));
-    let (output, tail) = LogTail::open(&log, &host.account)?;
-    let guarded = SupervisedCommand {
+    let (output, tail) = EngineStartupLog::open(&log, &host.account)?;
+    let guarded = GuardedCommand {
         guard: &host.guard,
         account: &host.account,
         command,
@@ -120,8 +120,8 @@ async fn run_with(
     let started = EngineError::io(format!("start the guard of {tool}"));
     let exit = guarded.spawn().await.map_err(started)?.wait().await;
     match exit {
-        SupervisorExit::Ended(0) => Ok(()),
-        SupervisorExit::Locked => Err(EngineError::AlreadyServed { data }),
+        GuardedEngineExit::Ended(0) => Ok(()),
+        GuardedEngineExit::Locked => Err(EngineError::AlreadyServed { data }),
         exit => {
             let detail = tail.read();
             Err(if detail.contains(NO_SPACE) {

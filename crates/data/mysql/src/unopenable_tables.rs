@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use quorate_engines::EngineError;
-use quorate_integrity::{BAD_PAGES_MAX, BadPage, PageFault};
+use quorate_integrity::{BAD_PAGES_MAX, BadPage, PageDamageKind};
 
 use crate::admin::identifier;
 use crate::flavour::Flavour;
@@ -56,7 +56,7 @@ impl RunningMysql {
                 Err(error) if is_damage(&error) => bad.push(BadPage {
                     file,
                     page: 0,
-                    fault: PageFault::Unopenable,
+                    fault: PageDamageKind::Unopenable,
                 }),
                 _ => {}
             }
@@ -92,7 +92,7 @@ impl RunningMysql {
         let bad = |file| BadPage {
             file,
             page: 0,
-            fault: PageFault::Lost,
+            fault: PageDamageKind::Lost,
         };
         Ok(lost.into_iter().take(BAD_PAGES_MAX).map(bad).collect())
     }

@@ -6,7 +6,7 @@
 
 use quorate_engines::EngineError;
 
-use crate::admin::{AdminConnection, literal};
+use crate::admin::{MysqlAdminConnector, literal};
 use crate::binlog::BinlogStatement;
 use crate::running_server::RunningMysql;
 use crate::statement_tokens::StatementTokens;
@@ -55,7 +55,7 @@ impl StoredProgram {
     /// The parser's complaint, if it has one. The definition is not executed, but `session` keeps its `sql_mode`.
     pub(crate) async fn syntax_error(
         &self,
-        session: &AdminConnection,
+        session: &MysqlAdminConnector,
     ) -> Result<Option<String>, EngineError> {
         if self.text.len() > TEXT_BYTES_MAX {
             return Ok(None);

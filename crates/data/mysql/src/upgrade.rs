@@ -5,14 +5,14 @@ use std::fs;
 
 use quorate_engines::{EngineError, ObjectInventory, blocking, durable_files};
 
-use crate::accounts::convert_master_password;
+use crate::bootstrap_accounts::convert_master_password;
 use crate::config::MysqlConfig;
 use crate::flavour::Flavour;
 use crate::object_inventory::{confirm_census, take_census};
 use crate::password::PasswordHash;
 use crate::paths::MysqlPaths;
 use crate::paused_copy::copy_tree;
-use crate::replay::STOP_MAX;
+use crate::pitr_replay::STOP_MAX;
 use crate::running_server::RunningMysql;
 use crate::server::MysqlServer;
 use crate::tools::{option, run_beside};

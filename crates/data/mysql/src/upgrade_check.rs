@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use quorate_engines::EngineError;
 
-use crate::accounts::has_recorded_password;
 use crate::admin::identifier;
+use crate::bootstrap_accounts::has_recorded_password;
 use crate::config::MysqlConfig;
 use crate::flavour::Flavour;
 use crate::install::MysqlVersion;
 use crate::password::{NATIVE, PasswordHash};
 use crate::paths::MysqlPaths;
 use crate::paused_copy::copy_tree;
-use crate::replay::{START_MAX, STOP_MAX};
+use crate::pitr_replay::{START_MAX, STOP_MAX};
 use crate::running_server::RunningMysql;
 use crate::server::MysqlServer;
 use crate::sql_server_impl::admin_password;
-use crate::table_case::LOWER_CASE;
 use crate::table_checksums::{SESSION, column};
+use crate::table_name_case::LOWER_CASE;
 use crate::tools::install_in_place;
 use crate::unparsable_programs::StoredProgram;
 

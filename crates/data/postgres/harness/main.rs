@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use quorate_engines::logins::TokenLoginMode;
-use quorate_engines::supervisor::SupervisorProgram;
-use quorate_engines::{CgroupLimits, EngineAccount, LeaseDeadline, MemberPaths};
+use quorate_engines::guard::EngineGuardProgram;
+use quorate_engines::token_logins::TokenLoginMode;
+use quorate_engines::{CgroupLimits, EngineOsAccount, LeaseDeadline, MemberPaths};
 use quorate_postgres::{PostgresConfig, PostgresEnvironment, PostgresServer, find_postgres};
 
 /// The interval between renewals of the test node's lease.
@@ -19,7 +19,7 @@ const READY_WITHIN: Duration = Duration::from_secs(30);
 fn main() -> ExitCode {
     let mut args = env::args_os().skip(1);
     match args.next().as_deref().and_then(|mode| mode.to_str()) {
-        Some("guard") => quorate_engines::supervisor::main(args),
+        Some("guard") => quorate_engines::guard::main(args),
         Some("node") => match node(args.collect()) {
             Ok(()) => ExitCode::SUCCESS,
             Err(why) => {
@@ -43,12 +43,12 @@ async fn node(args: Vec<OsString>) -> Result<(), Box<dyn std::error::Error>> {
     let root = PathBuf::from(text(0));
     let port: u16 = text(1).parse()?;
     let lease = Duration::from_millis(text(2).parse()?);
-    let account = EngineAccount::resolve(None)?;
+    let account = EngineOsAccount::resolve(None)?;
     let paths = MemberPaths::new(Path::new(&root), &account)?;
     let host = PostgresEnvironment {
         install: find_postgres(&[])?.remove(0),
         account,
-        guard: SupervisorProgram::own(),
+        guard: EngineGuardProgram::own(),
         modules: root.with_file_name("modules"),
     };
     let config = PostgresConfig {

@@ -1,6 +1,6 @@
 //! A server's statistics.
 
-use quorate_engines::{EngineError, IoTime, LogUsage, ServerActivityStats};
+use quorate_engines::{DiskIoCounters, EngineError, ServerActivityStats, TransactionLogUsage};
 use tokio_postgres::Client;
 
 use crate::status_queries::USERS_SLOTS;
@@ -45,7 +45,7 @@ pub(crate) async fn read(admin: &Client) -> Result<ServerActivityStats, EngineEr
     .await?
     .remove(0);
     let time = |operations: Option<f64>, seconds: Option<f64>| {
-        is_timed.then_some(IoTime {
+        is_timed.then_some(DiskIoCounters {
             operations: operations?,
             seconds: seconds?,
         })
@@ -69,7 +69,7 @@ pub(crate) async fn read(admin: &Client) -> Result<ServerActivityStats, EngineEr
     })
 }
 
-pub(crate) async fn log_usage(admin: &Client) -> Result<LogUsage, EngineError> {
+pub(crate) async fn log_usage(admin: &Client) -> Result<TransactionLogUsage, EngineError> {
     let sql = format!("WITH slots AS (SELECT * FROM pg_replication_slots WHERE {USERS_SLOTS})
         SELECT (SELECT sum(size) FROM pg_ls_waldir())::float8, (lsn - '0/0')::float8,
             (SELECT greatest(max(lsn - restart_lsn), 0) FROM slots)::float8,
@@ -77,7 +77,7 @@ pub(crate) async fn log_usage(admin: &Client) -> Result<LogUsage, EngineError> {
                 pg_stat_file(concat_ws('/', 'pg_replslot', slot_name, file), true))::float8
         FROM (SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END AS lsn) wal");
     let row = ask(admin, "measure the WAL", &sql, &[]).await?.remove(0);
-    Ok(LogUsage {
+    Ok(TransactionLogUsage {
         wal_bytes: row.get(0),
         wal_position: row.get(1),
         slot_lag_bytes: row.get(2),

@@ -26,7 +26,7 @@ const QUIET: &str = "-c log_statement=none -c log_min_error_statement=panic \
 
 /// Opens Quorate's administrator connections to a server, and caches one of them.
 #[derive(Debug)]
-pub(crate) struct AdminConnections {
+pub(crate) struct PostgresAdminConnector {
     socket: PathBuf,
     port: u16,
     kept: Mutex<Option<Arc<Client>>>,
@@ -41,9 +41,9 @@ pub(crate) enum CommitWaitMode {
     Synchronous,
 }
 
-impl AdminConnections {
-    pub(crate) fn new(socket: PathBuf, port: u16) -> AdminConnections {
-        AdminConnections {
+impl PostgresAdminConnector {
+    pub(crate) fn new(socket: PathBuf, port: u16) -> PostgresAdminConnector {
+        PostgresAdminConnector {
             socket,
             port,
             kept: Mutex::new(None),

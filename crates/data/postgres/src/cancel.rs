@@ -27,7 +27,7 @@ const DELIVER_WAIT: Duration = Duration::from_secs(2);
 
 /// The outcome of a cancel request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CancelOutcome {
+pub enum CancelRequestOutcome {
     /// The request was forwarded to the server.
     Delivered,
     /// The cancel request was not forwarded to PostgreSQL: the backend process that it names is committing or gone, or the packet
@@ -41,9 +41,9 @@ impl RunningPostgres {
     /// # Errors
     /// [`EngineError::Sql`] when the backend could not be checked, [`EngineError::Io`] or [`EngineError::Timeout`] when the server
     /// could not be reached. The request is then not repeated.
-    pub async fn deliver_cancel(&self, packet: &[u8]) -> Result<CancelOutcome, EngineError> {
+    pub async fn deliver_cancel(&self, packet: &[u8]) -> Result<CancelRequestOutcome, EngineError> {
         let Some(pid) = backend_of(packet) else {
-            return Ok(CancelOutcome::Dropped);
+            return Ok(CancelRequestOutcome::Dropped);
         };
         let listen = self.config.lock().await.listen;
         let admin = self.admin().await?;
@@ -51,7 +51,7 @@ impl RunningPostgres {
             .await?
             .unwrap_or(true)
         {
-            return Ok(CancelOutcome::Dropped);
+            return Ok(CancelRequestOutcome::Dropped);
         }
         let deliver = async {
             let mut server = TcpStream::connect(listen).await?;
@@ -60,7 +60,7 @@ impl RunningPostgres {
             server.read(&mut [0; 1]).await
         };
         match tokio::time::timeout(DELIVER_WAIT, deliver).await {
-            Ok(Ok(_)) => Ok(CancelOutcome::Delivered),
+            Ok(Ok(_)) => Ok(CancelRequestOutcome::Delivered),
             Ok(Err(error)) => Err(EngineError::io("forward a cancel request")(error)),
             Err(_) => Err(EngineError::Timeout {
                 doing: String::from("forward a cancel request"),

@@ -11,11 +11,13 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use quorate_engines::logins::TokenLoginMode;
-use quorate_engines::{EngineAccount, EngineError, MemberPaths, TlsFiles, durable_files, user_ids};
+use quorate_engines::token_logins::TokenLoginMode;
+use quorate_engines::{
+    EngineError, EngineOsAccount, MemberPaths, TlsFiles, durable_files, user_ids,
+};
 
 use crate::conninfo::UpstreamSettings;
-use crate::preload::preloaded;
+use crate::preload_list::preloaded;
 use crate::preload_modules::PreloadModulePaths;
 use crate::shared_standby::PAUSE_COMMAND;
 use crate::token_users::token_rules;
@@ -268,7 +270,7 @@ impl PostgresConfig {
     pub(crate) fn write(
         &self,
         paths: &MemberPaths,
-        account: &EngineAccount,
+        account: &EngineOsAccount,
         modules: &PreloadModulePaths,
         follow: Option<bool>,
     ) -> Result<(), EngineError> {
@@ -297,7 +299,7 @@ impl PostgresConfig {
 }
 
 /// Renders the map of system accounts that may log in as the administrator: root, the node's user, the engines' account.
-fn render_ident(account: &EngineAccount) -> String {
+fn render_ident(account: &EngineOsAccount) -> String {
     let node = nix::unistd::User::from_uid(nix::unistd::geteuid())
         .ok()
         .flatten();

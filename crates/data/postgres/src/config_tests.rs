@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::*;
 
 fn paths() -> MemberPaths {
-    let account = EngineAccount::resolve(None).unwrap();
+    let account = EngineOsAccount::resolve(None).unwrap();
     MemberPaths::new(Path::new("/var/lib/quorate/m1"), &account).unwrap()
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_engines::{EngineError, ReplayWait, millis};
+use quorate_engines::{EngineError, ReplayWaitReason, millis};
 
 use crate::running_server::RunningPostgres;
 use crate::status_queries::{ask, get, position, unexpected};
@@ -21,7 +21,7 @@ pub struct FollowerLag {
     /// case a restart with the higher value resumes it.
     pub paused: bool,
     /// Why the standby's WAL replay is waiting, if it is.
-    pub wait: Option<ReplayWait>,
+    pub wait: Option<ReplayWaitReason>,
 }
 
 impl RunningPostgres {
@@ -66,9 +66,9 @@ impl RunningPostgres {
             paused: get::<Option<bool>>(row, 5)?.unwrap_or(false),
             wait: get::<Option<bool>>(row, 6)?.map(|is_delay| {
                 if is_delay {
-                    ReplayWait::Delay
+                    ReplayWaitReason::Delay
                 } else {
-                    ReplayWait::Session
+                    ReplayWaitReason::Session
                 }
             }),
         }))

@@ -5,34 +5,33 @@
 mod activity;
 mod admin;
 mod backup_stream;
+mod bootstrap_roles;
 mod cancel;
 mod config;
 mod conninfo;
 mod controldata;
 mod corruption_check;
 mod cutover;
-mod discover;
 mod diverged_wal;
 mod end_writes;
 mod error;
 mod flushed_wal;
+mod installations;
 mod lag;
 mod locales;
-mod log_end;
 mod logical_slots;
 mod mvcc_snapshot;
-mod preload;
+mod pitr_replay;
+mod preload_list;
 mod preload_modules;
-mod replay;
-mod roles;
 mod running_server;
 mod server;
+mod server_settings;
 mod sessions;
-mod setting_list;
-pub mod shared_files;
 mod shared_standby;
 mod smoke_test;
 mod sql_server_impl;
+pub mod standby_shared_files;
 mod startup_migrations;
 mod status_queries;
 mod sync_replication;
@@ -45,31 +44,33 @@ mod unreplicated_state;
 mod upgrade;
 mod wal;
 mod wal_archiving;
+mod wal_end;
 
-pub use cancel::CancelOutcome;
+pub use bootstrap_roles::{PostgresInitialRoles, bootstrap, create_database, set_master_password};
+pub use cancel::CancelRequestOutcome;
 pub use config::PostgresConfig;
 pub use conninfo::UpstreamSettings;
 pub use controldata::{ControlData, raise_to};
 pub use corruption_check::check_data;
-pub use discover::{EngineVersion, PostgresInstall, find_postgres};
 pub use end_writes::{end_writes_before, server_time};
-pub use flushed_wal::FlushedWal;
+pub use flushed_wal::WalFlushPositions;
+pub use installations::{PostgresInstall, PostgresVersion, find_postgres};
 pub use lag::FollowerLag;
-pub use log_end::{KnownRemovals, damaged_history, removed_by_wal, scan_wal, wal_end};
-pub use logical_slots::{LostSlot, SlotRecorder, SlotRetention, SlotTakeover, SlotTakeoverOutcome};
+pub use logical_slots::{
+    LostSlot, SlotRecorder, SlotTakeover, SlotTakeoverOutcome, StandbyWalRetention,
+};
 pub use preload_modules::MAJORS as MODULE_MAJORS;
-pub use roles::{BootstrapSettings, bootstrap, create_database, set_master_password};
 pub use running_server::RunningPostgres;
 pub use server::{PostgresEnvironment, PostgresServer};
-pub use setting_list::describe_settings;
+pub use server_settings::describe_settings;
 pub use shared_standby::log_to_replay;
 pub use smoke_test::{describe_postgres, try_postgres};
 pub use sql_server_impl::PostgresUpgradeTool;
 pub use startup_migrations::{REPLAY_PRIVILEGES, run_migrations};
 pub use status_queries::{
-    ReplicationPeer, ReplicationSlot, ServerState, create_slot, drop_slot, end_async_streams,
-    log_since_checkpoint, pending_restart, replication_peers, server_state, slots, sync_waiters,
-    waiting_for_sync,
+    PgStatReplicationRow, PostgresRecoveryStatus, ReplicationSlotStatus, create_slot, drop_slot,
+    end_async_streams, log_since_checkpoint, pending_restart, replication_peers, server_state,
+    slots, sync_waiters, waiting_for_sync,
 };
 pub use sync_replication::waits_from_start;
 pub use timelines::segment_start;
@@ -78,6 +79,7 @@ pub use tools::{PostgresTools, RewindOutcome};
 pub use unreplicated_state::unreplicated;
 pub use upgrade::{PostgresUpgrade, analyze, renew_roles};
 pub use wal_archiving::ARCHIVE_SLOT;
+pub use wal_end::{KnownDroppedFiles, damaged_history, removed_by_wal, scan_wal, wal_end};
 
 /// The administrator's role: superuser, over the Unix socket only.
 pub const ADMIN_ROLE: &str = "rdsadmin";

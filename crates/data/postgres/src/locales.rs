@@ -11,7 +11,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
-use quorate_engines::{EngineAccount, durable_files, make_open_dir};
+use quorate_engines::{EngineOsAccount, durable_files, make_open_dir};
 
 use crate::server::PostgresEnvironment;
 
@@ -47,7 +47,7 @@ pub(crate) fn are_used(data: &Path) -> bool {
 }
 
 /// Marks a data folder as created with the bundled locales.
-pub(crate) fn mark(data: &Path, account: &EngineAccount) -> io::Result<()> {
+pub(crate) fn mark(data: &Path, account: &EngineOsAccount) -> io::Result<()> {
     durable_files::write_atomically(&data.join(MARK), b"1\n", 0o600, account)
 }
 

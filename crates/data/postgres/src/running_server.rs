@@ -8,15 +8,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_engines::supervisor::Signal;
+use quorate_engines::guard::Signal;
 use quorate_engines::{
-    EngineAccount, EngineError, EngineProcess, ExitKind, MemberPaths, StopMode, millis,
+    EngineError, EngineExitKind, EngineOsAccount, EngineProcess, MemberPaths, StopMode, millis,
 };
 use tokio::sync::{Mutex, MutexGuard};
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
-use crate::admin::{AdminConnections, CommitWaitMode};
+use crate::admin::{CommitWaitMode, PostgresAdminConnector};
 use crate::config::PostgresConfig;
 use crate::error::sql_error;
 use crate::preload_modules::PreloadModulePaths;
@@ -31,10 +31,10 @@ const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 pub struct RunningPostgres {
     process: EngineProcess,
     paths: MemberPaths,
-    pub(crate) account: EngineAccount,
+    pub(crate) account: EngineOsAccount,
     pub(crate) config: Mutex<PostgresConfig>,
     modules: PreloadModulePaths,
-    pub(crate) admin: AdminConnections,
+    pub(crate) admin: PostgresAdminConnector,
     /// The settings that the last reload rejected, with the reasons.
     pub(crate) refused: Mutex<BTreeMap<String, String>>,
     /// The configuration's load time, and the settings that were pending a restart as of that load.
@@ -44,14 +44,14 @@ pub struct RunningPostgres {
     /// The materialized views' versions by database and name, as a blue/green switchover last saw them.
     pub(crate) view_versions: Mutex<BTreeMap<(String, String), String>>,
     /// The result of the last check of its files' lengths.
-    pub removals: Mutex<crate::KnownRemovals>,
+    pub removals: Mutex<crate::KnownDroppedFiles>,
 }
 
 /// A newly started server's process, with the paths and settings that it was started with.
-pub(crate) struct LaunchedServer {
+pub(crate) struct PostgresLaunchInfo {
     pub(crate) process: EngineProcess,
     pub(crate) paths: MemberPaths,
-    pub(crate) account: EngineAccount,
+    pub(crate) account: EngineOsAccount,
     pub(crate) config: PostgresConfig,
     pub(crate) modules: PreloadModulePaths,
 }
@@ -69,15 +69,15 @@ impl RunningPostgres {
     }
 
     /// Wraps a newly started server process in a handle.
-    pub(crate) fn adopt(launched: LaunchedServer) -> RunningPostgres {
-        let LaunchedServer {
+    pub(crate) fn adopt(launched: PostgresLaunchInfo) -> RunningPostgres {
+        let PostgresLaunchInfo {
             process,
             paths,
             account,
             config,
             modules,
         } = launched;
-        let admin = AdminConnections::new(paths.socket().to_path_buf(), config.listen.port());
+        let admin = PostgresAdminConnector::new(paths.socket().to_path_buf(), config.listen.port());
         RunningPostgres {
             process,
             paths,
@@ -163,7 +163,11 @@ impl RunningPostgres {
     ///
     /// # Errors
     /// [`EngineError::Timeout`] when it has not ended `within`: kill it, or wait on.
-    pub async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError> {
+    pub async fn stop(
+        &self,
+        mode: StopMode,
+        within: Duration,
+    ) -> Result<EngineExitKind, EngineError> {
         let signal = match mode {
             StopMode::Fast => Signal::Interrupt,
             StopMode::Immediate => Signal::Quit,

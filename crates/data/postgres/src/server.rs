@@ -4,16 +4,16 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_engines::supervisor::{Signal, SupervisorProgram};
+use quorate_engines::guard::{EngineGuardProgram, Signal};
 use quorate_engines::{
-    CgroupLimits, DataState, EngineAccount, EngineError, EngineProcess, LaunchOptions,
-    LeaseDeadline, MemberPaths, MountView,
+    CgroupLimits, DataFolderState, EngineError, EngineLaunchOptions, EngineMountSpec,
+    EngineOsAccount, EngineProcess, LeaseDeadline, MemberPaths,
 };
 
 use crate::config::PostgresConfig;
-use crate::discover::PostgresInstall;
+use crate::installations::PostgresInstall;
 use crate::preload_modules::PreloadModulePaths;
-use crate::running_server::{LaunchedServer, RunningPostgres};
+use crate::running_server::{PostgresLaunchInfo, RunningPostgres};
 use crate::{locales, logical_slots};
 
 /// The settings of a [server for a rehearsal](PostgresServer::for_rehearsal). They also hold on hosts without seccomp.
@@ -29,9 +29,9 @@ pub struct PostgresEnvironment {
     /// The engine's executables.
     pub install: PostgresInstall,
     /// The OS account that the programs run as.
-    pub account: EngineAccount,
+    pub account: EngineOsAccount,
     /// The supervisor program under which the engine's executables run.
-    pub guard: SupervisorProgram,
+    pub guard: EngineGuardProgram,
     /// The folder of the libraries that the node builds for servers to preload. The engine account must be able to reach it, but
     /// not to write it.
     pub modules: PathBuf,
@@ -40,7 +40,7 @@ pub struct PostgresEnvironment {
 impl PostgresEnvironment {
     /// Describes the mounts with which PostgreSQL's executables run. They include the server's folder, its socket folder, Quorate's
     /// libraries, and the folders in `also`.
-    pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> MountView {
+    pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> EngineMountSpec {
         let [folder, socket] = paths.folder().visible_folders();
         self.install
             .view(&[&[folder, socket, &self.modules], also].concat())
@@ -88,7 +88,7 @@ impl PostgresServer {
     }
 
     /// The OS account that the server runs as.
-    pub(crate) fn account(&self) -> &EngineAccount {
+    pub(crate) fn account(&self) -> &EngineOsAccount {
         &self.host.account
     }
 
@@ -126,9 +126,9 @@ impl PostgresServer {
             why: why.to_owned(),
         };
         match paths.data_state() {
-            DataState::Whole => {}
-            DataState::Missing => return Err(unusable("there is no database in it")),
-            DataState::HalfRewound => return Err(unusable("a rewind was interrupted")),
+            DataFolderState::Whole => {}
+            DataFolderState::Missing => return Err(unusable("there is no database in it")),
+            DataFolderState::HalfRewound => return Err(unusable("a rewind was interrupted")),
         }
         paths.clear(account).await?;
         let mut view = self.host.view(paths, &config.tls.folders());
@@ -158,7 +158,7 @@ impl PostgresServer {
         let mut command = locales::before_command_on(&self.host, &data)
             .map_err(EngineError::io("unpack the locales"))?;
         command.extend(postgres_command(&self.host.install, &data));
-        let process = EngineProcess::launch(LaunchOptions {
+        let process = EngineProcess::launch(EngineLaunchOptions {
             guard: &self.host.guard,
             account,
             folder: paths.folder(),
@@ -171,7 +171,7 @@ impl PostgresServer {
             stop: Signal::Interrupt,
             view,
         });
-        Ok(RunningPostgres::adopt(LaunchedServer {
+        Ok(RunningPostgres::adopt(PostgresLaunchInfo {
             process: process.await?,
             paths: paths.clone(),
             account: account.clone(),

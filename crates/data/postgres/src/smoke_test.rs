@@ -5,14 +5,14 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_engines::logins::TokenLoginMode;
 use quorate_engines::smoke_test::{
     STEP_WAIT, SmokeTestEnvironment, SmokeTestError, during, free_address, wait_followed,
 };
-use quorate_engines::{CgroupLimits, EngineError, MemberPaths, SettingInfo};
+use quorate_engines::token_logins::TokenLoginMode;
+use quorate_engines::{CgroupLimits, EngineError, EngineParameterInfo, MemberPaths};
 
-use crate::discover::PostgresInstall;
 use crate::error::sql_error;
+use crate::installations::PostgresInstall;
 use crate::{
     PostgresConfig, PostgresEnvironment, PostgresServer, PostgresTools, REPLICATION_ROLE,
     RunningPostgres, UpstreamSettings, describe_settings,
@@ -50,7 +50,7 @@ pub async fn try_postgres(
 pub async fn describe_postgres(
     bench: &SmokeTestEnvironment,
     install: &PostgresInstall,
-) -> Result<Vec<SettingInfo>, SmokeTestError> {
+) -> Result<Vec<EngineParameterInfo>, SmokeTestError> {
     let described = async {
         let server = start_source(bench, &postgres_host(bench, install)).await?;
         let settings = async { describe_settings(&*server.admin().await?).await }.await;

@@ -6,16 +6,17 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use quorate_engines::{
-    ArchivedLogPosition, ChecksumCursor, Cutover, EngineError, EngineProcess, ExitKind, LogRanges,
-    LogUsage, ReceivedTransaction, ServerActivityStats, SessionMonitor, SettingsApplyStatus,
-    SqlServer, StopMode, TableChecksums, TemporaryFiles, UpgradeTool, answers_login,
+    ArchivedLogPosition, ChecksumCursor, CutoverOperations, EngineError, EngineExitKind,
+    EngineProcess, LastRelayLogTransaction, NewLogFileRanges, ParameterApplyResult,
+    ServerActivityStats, SessionMonitor, SqlServer, StopMode, TableChecksumPass,
+    TemporaryFileUsage, TransactionLogUsage, UpgradeTool, answers_login,
 };
 
 use crate::error::sql_error;
 use crate::sessions::PostgresSessionMonitor;
 use crate::{
-    CancelOutcome, PostgresConfig, PostgresUpgrade, RunningPostgres, analyze, end_async_streams,
-    keep_password_users, run_migrations, set_master_password, temporary_files,
+    CancelRequestOutcome, PostgresConfig, PostgresUpgrade, RunningPostgres, analyze,
+    end_async_streams, keep_password_users, run_migrations, set_master_password, temporary_files,
 };
 
 #[async_trait]
@@ -24,7 +25,7 @@ impl SqlServer for RunningPostgres {
         Ok(Box::new(PostgresSessionMonitor::open(self).await?))
     }
 
-    fn cutover(&self) -> &dyn Cutover {
+    fn cutover(&self) -> &dyn CutoverOperations {
         self
     }
 
@@ -40,19 +41,19 @@ impl SqlServer for RunningPostgres {
         self.wait_ready(within).await
     }
 
-    async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError> {
+    async fn stop(&self, mode: StopMode, within: Duration) -> Result<EngineExitKind, EngineError> {
         self.stop(mode, within).await
     }
 
     async fn reload_certificates(&self) -> Result<(), EngineError> {
         let process = self.process();
         process
-            .signal(quorate_engines::supervisor::Signal::Hangup)
+            .signal(quorate_engines::guard::Signal::Hangup)
             .then_some(())
             .ok_or_else(|| process.not_running())
     }
 
-    async fn settings_taken(&self) -> Result<SettingsApplyStatus, EngineError> {
+    async fn settings_taken(&self) -> Result<ParameterApplyResult, EngineError> {
         self.settings_taken().await
     }
 
@@ -73,7 +74,7 @@ impl SqlServer for RunningPostgres {
     }
 
     async fn cancel(&self, packet: &[u8]) -> Result<bool, EngineError> {
-        Ok(self.deliver_cancel(packet).await? == CancelOutcome::Delivered)
+        Ok(self.deliver_cancel(packet).await? == CancelRequestOutcome::Delivered)
     }
 
     async fn ping(&self) -> Result<(), EngineError> {
@@ -93,7 +94,7 @@ impl SqlServer for RunningPostgres {
         Ok(wal.flushed.max(wal.replayed).map(|at| at.0))
     }
 
-    async fn received_transaction(&self) -> Result<Option<ReceivedTransaction>, EngineError> {
+    async fn received_transaction(&self) -> Result<Option<LastRelayLogTransaction>, EngineError> {
         // A follower's WAL is the log that it has received.
         Ok(None)
     }
@@ -102,11 +103,11 @@ impl SqlServer for RunningPostgres {
         super::activity::read(&*self.admin().await?).await
     }
 
-    async fn log_usage(&self) -> Result<LogUsage, EngineError> {
+    async fn log_usage(&self) -> Result<TransactionLogUsage, EngineError> {
         super::activity::log_usage(&*self.admin().await?).await
     }
 
-    async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError> {
+    async fn temporary_files(&self) -> Result<TemporaryFileUsage, EngineError> {
         temporary_files::measure(&*self.admin().await?).await
     }
 
@@ -162,7 +163,7 @@ impl SqlServer for RunningPostgres {
         &self,
         from: Option<ChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksums, EngineError> {
+    ) -> Result<TableChecksumPass, EngineError> {
         self.checksums(from, deadline).await
     }
 
@@ -180,7 +181,7 @@ impl SqlServer for RunningPostgres {
         after: &ArchivedLogPosition,
         end: &ArchivedLogPosition,
         bytes_max: u64,
-    ) -> Result<LogRanges<ArchivedLogPosition>, EngineError> {
+    ) -> Result<NewLogFileRanges<ArchivedLogPosition>, EngineError> {
         let (ArchivedLogPosition::Postgres(after), ArchivedLogPosition::Postgres(end)) =
             (after, end)
         else {

@@ -10,7 +10,7 @@ use crate::error::sql_error;
 
 /// A server's recovery state and WAL positions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ServerState {
+pub struct PostgresRecoveryStatus {
     /// Whether the server is in recovery, as a standby or after a crash, and so accepts no writes.
     pub in_recovery: bool,
     /// The later of the timeline of the server's last checkpoint, and the timeline that it is streaming.
@@ -29,7 +29,7 @@ pub struct ServerState {
     pub started_unix_us: i64,
 }
 
-impl ServerState {
+impl PostgresRecoveryStatus {
     /// The highest WAL position that the server has flushed, received or replayed.
     #[must_use]
     pub fn position(&self) -> WalPosition {
@@ -43,7 +43,7 @@ impl ServerState {
 
 /// A follower, as its upstream sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicationPeer {
+pub struct PgStatReplicationRow {
     /// The follower's application name.
     pub application_name: String,
     /// The walsender's process id.
@@ -66,7 +66,7 @@ pub struct ReplicationPeer {
 
 /// A replication slot.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicationSlot {
+pub struct ReplicationSlotStatus {
     /// The slot's name.
     pub name: String,
     /// Whether the replication slot is physical, as opposed to logical.
@@ -83,7 +83,7 @@ pub struct ReplicationSlot {
 ///
 /// # Errors
 /// [`EngineError::Sql`], [`EngineError::Unexpected`].
-pub async fn server_state(client: &Client) -> Result<ServerState, EngineError> {
+pub async fn server_state(client: &Client) -> Result<PostgresRecoveryStatus, EngineError> {
     const QUERY: &str = "
         SELECT r.rec,
                c.timeline_id,
@@ -105,7 +105,7 @@ pub async fn server_state(client: &Client) -> Result<ServerState, EngineError> {
     let current: Option<i32> = get(row, 2)?;
     let received: Option<i32> = get(row, 3)?;
     let timeline = current.or(received).unwrap_or(control).max(control);
-    Ok(ServerState {
+    Ok(PostgresRecoveryStatus {
         in_recovery: get(row, 0)?,
         timeline: timeline_id(timeline)?,
         checkpoint_timeline: timeline_id(control)?,
@@ -132,7 +132,7 @@ pub async fn log_since_checkpoint(client: &Client) -> Result<u64, EngineError> {
 ///
 /// # Errors
 /// [`EngineError::Sql`], [`EngineError::Unexpected`].
-pub async fn replication_peers(client: &Client) -> Result<Vec<ReplicationPeer>, EngineError> {
+pub async fn replication_peers(client: &Client) -> Result<Vec<PgStatReplicationRow>, EngineError> {
     const QUERY: &str = "
         SELECT application_name, pid, state, sync_state, sent_lsn::text, write_lsn::text, flush_lsn::text,
                replay_lsn::text, extract(epoch FROM clock_timestamp() - reply_time)::float8
@@ -141,7 +141,7 @@ pub async fn replication_peers(client: &Client) -> Result<Vec<ReplicationPeer>, 
     rows.iter()
         .map(|row| {
             let age: Option<f64> = get(row, 8)?;
-            Ok(ReplicationPeer {
+            Ok(PgStatReplicationRow {
                 application_name: get(row, 0)?,
                 pid: get(row, 1)?,
                 state: get::<Option<String>>(row, 2)?.unwrap_or_default(),
@@ -160,14 +160,14 @@ pub async fn replication_peers(client: &Client) -> Result<Vec<ReplicationPeer>, 
 ///
 /// # Errors
 /// [`EngineError::Sql`], [`EngineError::Unexpected`].
-pub async fn slots(client: &Client) -> Result<Vec<ReplicationSlot>, EngineError> {
+pub async fn slots(client: &Client) -> Result<Vec<ReplicationSlotStatus>, EngineError> {
     const QUERY: &str = "
         SELECT slot_name::text, slot_type = 'physical', active_pid, restart_lsn::text, wal_status
           FROM pg_replication_slots ORDER BY slot_name";
     let rows = ask(client, "ask for slots", QUERY, &[]).await?;
     rows.iter()
         .map(|row| {
-            Ok(ReplicationSlot {
+            Ok(ReplicationSlotStatus {
                 name: get(row, 0)?,
                 physical: get(row, 1)?,
                 active_pid: get(row, 2)?,

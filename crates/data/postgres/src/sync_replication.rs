@@ -20,8 +20,8 @@ use tokio_postgres::Client;
 
 use crate::admin::CommitWaitMode;
 use crate::config::PostgresConfig;
-use crate::discover::EngineVersion;
 use crate::error::sql_error;
+use crate::installations::PostgresVersion;
 use crate::running_server::RunningPostgres;
 use crate::status_queries;
 
@@ -34,7 +34,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// Whether this version honours `synchronous_standby_names` from its very first commit. Before 17.5, 16.9, 15.13 and 14.18 it may
 /// not (release notes of 17.5: "race condition in handling of `synchronous_standby_names` immediately after startup").
 #[must_use]
-pub fn waits_from_start(version: EngineVersion) -> bool {
+pub fn waits_from_start(version: PostgresVersion) -> bool {
     let since = match version.major {
         ..=13 => return false,
         14 => 18,
@@ -48,14 +48,14 @@ pub fn waits_from_start(version: EngineVersion) -> bool {
 
 /// Holds the configuration lock while synchronous replication is being enabled and proven. Restores the previous synchronous
 /// standby unless that completes.
-struct SyncConfigGuard<'a> {
+struct SyncReplicationEnableGuard<'a> {
     server: &'a RunningPostgres,
     held: MutexGuard<'a, PostgresConfig>,
     previous: Option<String>,
     done: bool,
 }
 
-impl SyncConfigGuard<'_> {
+impl SyncReplicationEnableGuard<'_> {
     fn name(&mut self, standby: Option<&str>) -> Result<(), EngineError> {
         let mut config = self.held.clone();
         config.synchronous_standby = standby.map(str::to_owned);
@@ -63,7 +63,7 @@ impl SyncConfigGuard<'_> {
     }
 }
 
-impl Drop for SyncConfigGuard<'_> {
+impl Drop for SyncReplicationEnableGuard<'_> {
     fn drop(&mut self) {
         if !self.done {
             let previous = self.previous.take();
@@ -112,7 +112,7 @@ impl RunningPostgres {
         }
         let held = self.config.lock().await;
         let previous = held.synchronous_standby.clone();
-        let mut undo = SyncConfigGuard {
+        let mut undo = SyncReplicationEnableGuard {
             server: self,
             held,
             previous,
@@ -265,7 +265,7 @@ mod tests {
             (17, 5, true),
             (18, 0, true),
         ] {
-            let version = EngineVersion { major, minor };
+            let version = PostgresVersion { major, minor };
             assert_eq!(waits_from_start(version), waits, "{version}");
         }
     }

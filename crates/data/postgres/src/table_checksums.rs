@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use quorate_engines::{
-    ChecksumComparison, ChecksumCursor, ChecksumQuery, EngineError, TableChecksums,
+    ChecksumComparison, ChecksumCursor, ChecksumQueryResult, EngineError, TableChecksumPass,
 };
 use tokio_postgres::Client;
 
@@ -63,10 +63,10 @@ impl RunningPostgres {
         &self,
         from: Option<ChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksums, EngineError> {
-        let mut sums = TableChecksums {
+    ) -> Result<TableChecksumPass, EngineError> {
+        let mut sums = TableChecksumPass {
             is_from_start: from.is_none(),
-            ..TableChecksums::default()
+            ..TableChecksumPass::default()
         };
         let from = from.unwrap_or_default();
         let admin = self.admin.connect_somewhere(CommitWaitMode::Local).await;
@@ -112,7 +112,10 @@ impl RunningPostgres {
     ///
     /// # Errors
     /// [`EngineError::Sql`].
-    pub async fn compare(&self, sums: &TableChecksums) -> Result<ChecksumComparison, EngineError> {
+    pub async fn compare(
+        &self,
+        sums: &TableChecksumPass,
+    ) -> Result<ChecksumComparison, EngineError> {
         let mut answers = Vec::new();
         for parts in sums.parts.chunk_by(|a, b| a.database == b.database) {
             let reader = self.reader(&parts[0].database).await?;
@@ -179,7 +182,7 @@ impl ChecksumSession {
         &self,
         from: ChecksumCursor,
         deadline: Instant,
-        sums: &mut TableChecksums,
+        sums: &mut TableChecksumPass,
     ) -> Result<Option<ChecksumCursor>, EngineError> {
         let tables = self.client.query(TABLES, &[&from.table]).await;
         for row in tables.map_err(failed())? {
@@ -215,7 +218,7 @@ impl ChecksumSession {
         &self,
         table: &str,
         first: i64,
-    ) -> Result<(ChecksumQuery, Option<i64>), tokio_postgres::Error> {
+    ) -> Result<(ChecksumQueryResult, Option<i64>), tokio_postgres::Error> {
         let pages: i64 = self.client.query_one(PAGES, &[&table]).await?.get(0);
         let next = Some(first + PART_PAGES).filter(|next| *next < pages);
         let end = next
@@ -226,7 +229,7 @@ impl ChecksumSession {
             "SELECT concat(count(*), ' ', sum(hashtextextended(textin(record_out(ROW(r.*))) COLLATE \"C\", 0))) \
              FROM ONLY {table} r WHERE r.ctid >= '({first},0)' {end}"
         );
-        let part = ChecksumQuery {
+        let part = ChecksumQueryResult {
             database: self.database.clone(),
             table: table.to_owned(),
             answer: self.client.query_one(&query, &[]).await?.get(0),
@@ -241,7 +244,7 @@ impl ChecksumSession {
         Ok(found.map_err(failed())?.get(0))
     }
 
-    async fn doubt_changed(&self, sums: &mut TableChecksums) -> Result<(), EngineError> {
+    async fn doubt_changed(&self, sums: &mut TableChecksumPass) -> Result<(), EngineError> {
         self.run("ROLLBACK").await?;
         let rows = self.client.query(UNCHANGED, &[&sums.seen]).await;
         let unchanged: BTreeSet<String> = rows

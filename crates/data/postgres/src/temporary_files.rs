@@ -3,7 +3,7 @@
 //! `temp_file_limit` bounds one process only, and users may change it. The server lists the files itself, because an Aurora member's
 //! lie in a mount that can hang.
 
-use quorate_engines::{EngineError, TemporaryFiles};
+use quorate_engines::{EngineError, TemporaryFileUsage};
 use tokio_postgres::Client;
 
 use crate::status_queries::{ask, get};
@@ -16,10 +16,10 @@ const FILES: &str = "
                 ELSE size END AS bytes
       FROM pg_ls_dir('base/pgsql_tmp', true, false) name, concat('base/pgsql_tmp/', name) path, pg_stat_file(path, true)";
 
-pub(crate) async fn measure(admin: &Client) -> Result<TemporaryFiles, EngineError> {
+pub(crate) async fn measure(admin: &Client) -> Result<TemporaryFileUsage, EngineError> {
     let query = format!("SELECT coalesce(sum(bytes), 0)::bigint FROM ({FILES}) files");
     let rows = ask(admin, "measure temporary files", &query, &[]).await?;
-    Ok(TemporaryFiles {
+    Ok(TemporaryFileUsage {
         session_bytes: get::<i64>(&rows[0], 0)?.unsigned_abs(),
         shared_bytes: 0,
     })

@@ -8,7 +8,7 @@ pub(crate) struct TimelineHistory(Vec<(TimelineId, WalPosition)>);
 
 /// A byte range of a WAL segment file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct WalSegmentRange {
+pub(crate) struct WalSegmentByteRange {
     pub(crate) file: String,
     pub(crate) at: u64,
     pub(crate) bytes: u64,
@@ -110,7 +110,7 @@ impl TimelineHistory {
         after: TimelineWalPosition,
         end: WalPosition,
         bytes_max: u64,
-    ) -> Option<(Vec<WalSegmentRange>, TimelineWalPosition)> {
+    ) -> Option<(Vec<WalSegmentByteRange>, TimelineWalPosition)> {
         let index = self
             .0
             .iter()
@@ -130,7 +130,7 @@ impl TimelineHistory {
             let segment = at / segment_bytes;
             timeline = self.of_segment(segment, segment_bytes);
             let until = end.0.min((segment + 1) * segment_bytes);
-            parts.push(WalSegmentRange {
+            parts.push(WalSegmentByteRange {
                 file: self.segment_file(segment, segment_bytes),
                 at: at % segment_bytes,
                 bytes: until - at,
@@ -156,8 +156,8 @@ mod tests {
         }
     }
 
-    fn part(file: &str, at: u64, bytes: u64) -> WalSegmentRange {
-        WalSegmentRange {
+    fn part(file: &str, at: u64, bytes: u64) -> WalSegmentByteRange {
+        WalSegmentByteRange {
             file: file.to_owned(),
             at,
             bytes,

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use quorate_engines::EngineError;
-use quorate_engines::logins::{BEFORE_MEMBER, BEFORE_USER, TokenLoginMode};
+use quorate_engines::token_logins::{BEFORE_MEMBER, BEFORE_USER, TokenLoginMode};
 use tokio_postgres::Client;
 
 use crate::TOKEN_ROLE;
@@ -95,7 +95,7 @@ async fn administrators(
 
 #[cfg(test)]
 mod tests {
-    use quorate_engines::logins::LoginServerAddress;
+    use quorate_engines::token_logins::LoginServerAddress;
 
     use super::*;
 

@@ -9,10 +9,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_disposal::DisposalReason;
-use quorate_engines::supervisor::{SupervisedCommand, SupervisorExit};
+use quorate_engines::guard::{GuardedCommand, GuardedEngineExit};
 use quorate_engines::{
-    BackupPipe, DataState, EngineError, LogTail, MemberPaths, NO_SPACE, blocking, data_tarball,
-    durable_files, stray_processes,
+    BackupPipe, DataFolderState, EngineError, EngineStartupLog, MemberPaths, NO_SPACE, blocking,
+    data_tarball, durable_files, stray_processes,
 };
 
 use crate::backup_stream::hold_log;
@@ -20,7 +20,7 @@ use crate::config::PostgresConfig;
 use crate::conninfo::UpstreamSettings;
 use crate::controldata::ControlData;
 use crate::diverged_wal::files_after_fork;
-use crate::preload::preloaded;
+use crate::preload_list::preloaded;
 use crate::preload_modules::PreloadModulePaths;
 use crate::server::PostgresEnvironment;
 use crate::{ADMIN_ROLE, locales, logical_slots};
@@ -53,7 +53,7 @@ pub struct PostgresTools {
 }
 
 struct ToolOutput {
-    exit: SupervisorExit,
+    exit: GuardedEngineExit,
     said: String,
 }
 
@@ -146,7 +146,7 @@ impl PostgresTools {
                 }
             };
             let ran = self.run_as("initdb", "initdb", before, args, &[]).await?;
-            if ran.exit == SupervisorExit::Ended(0) {
+            if ran.exit == GuardedEngineExit::Ended(0) {
                 return match is_ours {
                     true => locales::mark(folder, &self.host.account)
                         .map_err(EngineError::io(format!("mark {}", folder.display()))),
@@ -222,7 +222,7 @@ impl PostgresTools {
         let ran = self
             .run_as(TOOL, TOOL, before, args, &upstream.tls.folders())
             .await?;
-        if ran.exit != SupervisorExit::Ended(0) {
+        if ran.exit != GuardedEngineExit::Ended(0) {
             return Err(self.failure(TOOL, ran));
         }
         Ok(())
@@ -240,7 +240,7 @@ impl PostgresTools {
             args.push(format!("--slot={slot}").into());
         }
         let ran = self.run("pg_basebackup", args, upstream).await?;
-        if ran.exit != SupervisorExit::Ended(0) {
+        if ran.exit != GuardedEngineExit::Ended(0) {
             return Err(self.failure("pg_basebackup", ran));
         }
         Ok(())
@@ -261,7 +261,7 @@ impl PostgresTools {
         undone: &DisposalReason,
     ) -> Result<RewindOutcome, EngineError> {
         let paths = &self.paths;
-        if paths.data_state() != DataState::Whole {
+        if paths.data_state() != DataFolderState::Whole {
             return Err(EngineError::DataUnusable {
                 data: paths.data(),
                 why: format!("nothing to rewind ({:?})", paths.data_state()),
@@ -292,7 +292,7 @@ impl PostgresTools {
         let ran = self.run("pg_rewind", args, source).await?;
         let unmark =
             || durable_files::remove(&paths.rewinding()).map_err(EngineError::io("end a rewind"));
-        if ran.exit == SupervisorExit::Ended(0) {
+        if ran.exit == GuardedEngineExit::Ended(0) {
             // Remove the old primary's slots ourselves: `pg_rewind` does so only when it has something to rewind.
             logical_slots::remove_stale_slots(paths)?;
             unmark()?;
@@ -345,7 +345,7 @@ impl PostgresTools {
         let ran = self
             .run_as("postgres", "trial", Vec::new(), args, &[])
             .await?;
-        if ran.exit == SupervisorExit::Ended(0) {
+        if ran.exit == GuardedEngineExit::Ended(0) {
             Ok(())
         } else {
             Err(self.failure("postgres", ran))
@@ -389,7 +389,7 @@ impl PostgresTools {
 
     /// Clears the staging folder for a new data folder.
     fn clear_staging(&self) -> Result<(), EngineError> {
-        if self.paths.data_state() != DataState::Missing {
+        if self.paths.data_state() != DataFolderState::Missing {
             return Err(EngineError::DataUnusable {
                 data: self.paths.data(),
                 why: String::from("it already contains data, which must be removed first"),
@@ -437,11 +437,11 @@ impl PostgresTools {
     ) -> Result<ToolOutput, EngineError> {
         stray_processes::wait_unlocked(self.paths.folder(), &self.paths.data()).await?;
         let log = self.paths.root().join("log").join(format!("{log}.log"));
-        let (output, tail) = LogTail::open(&log, &self.host.account)?;
+        let (output, tail) = EngineStartupLog::open(&log, &self.host.account)?;
         let mut command = before;
         command.push(self.host.install.program(tool).into());
         command.extend(args);
-        let guarded = SupervisedCommand {
+        let guarded = GuardedCommand {
             guard: &self.host.guard,
             account: &self.host.account,
             command,
@@ -456,7 +456,7 @@ impl PostgresTools {
         .await
         .map_err(EngineError::io(format!("start the guard of {tool}")))?;
         match guarded.wait().await {
-            SupervisorExit::Locked => Err(EngineError::AlreadyServed {
+            GuardedEngineExit::Locked => Err(EngineError::AlreadyServed {
                 data: self.paths.data(),
             }),
             exit => Ok(ToolOutput {

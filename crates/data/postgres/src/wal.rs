@@ -56,7 +56,7 @@ pub(crate) struct BackupStartPositions {
 
 /// The result of scanning the WAL up to a restore's target time.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct WalScanResult {
+pub(crate) struct RestoreTargetWalScan {
     /// The last record to replay. None unless a transaction ends after the target time.
     ///
     /// A server that is given the target time itself replays up to just before the first later commit. By then a `DROP DATABASE`
@@ -86,7 +86,7 @@ pub(crate) struct WalReader<'a> {
 }
 
 /// The leading bytes of one WAL record.
-struct WalRecordHead {
+struct WalRecordPrefix {
     at: WalPosition,
     head: Vec<u8>,
 }
@@ -111,9 +111,9 @@ impl<'a> WalReader<'a> {
         &mut self,
         backup: BackupStartPositions,
         to: Option<UnixMillis>,
-    ) -> io::Result<WalScanResult> {
+    ) -> io::Result<RestoreTargetWalScan> {
         let to_us = to.map(|to| to.0.saturating_sub(YEAR_2000_MS).saturating_mul(1_000));
-        let mut survey = WalScanResult::default();
+        let mut survey = RestoreTargetWalScan::default();
         let mut needed = None;
         let mut at = backup.start.0;
         while let Some(record) = self.record(&mut at)? {
@@ -235,8 +235,8 @@ impl<'a> WalReader<'a> {
     }
 
     /// Reads the WAL record at `at`, and advances `at` to the next one. None where the WAL ends.
-    fn record(&mut self, at: &mut u64) -> io::Result<Option<WalRecordHead>> {
-        let mut record = WalRecordHead {
+    fn record(&mut self, at: &mut u64) -> io::Result<Option<WalRecordPrefix>> {
+        let mut record = WalRecordPrefix {
             at: WalPosition(0),
             head: Vec::with_capacity(HEAD_BYTES),
         };
@@ -304,7 +304,7 @@ impl<'a> WalReader<'a> {
     }
 }
 
-impl WalRecordHead {
+impl WalRecordPrefix {
     /// The WAL record's resource manager and record type.
     fn kind(&self) -> (u8, u8) {
         let info = self.head[16];

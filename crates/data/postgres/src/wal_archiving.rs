@@ -10,10 +10,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use quorate_engines::{
-    EngineError, LogFileRange, LogRanges, TimelineId, TimelineWalPosition, WalPosition, blocking,
-    millis,
+    EngineError, NewLogFileRanges, TimelineId, TimelineWalPosition, TransactionLogFileRange,
+    WalPosition, blocking, millis,
 };
-use quorate_integrity::WalFiles;
+use quorate_integrity::TimelineWalReader;
 
 use crate::running_server::RunningPostgres;
 use crate::status_queries::{ask, get};
@@ -105,7 +105,7 @@ impl RunningPostgres {
         after: TimelineWalPosition,
         end: TimelineWalPosition,
         bytes_max: u64,
-    ) -> Result<LogRanges<TimelineWalPosition>, EngineError> {
+    ) -> Result<NewLogFileRanges<TimelineWalPosition>, EngineError> {
         const SEGMENT: &str = "SELECT pg_size_bytes(current_setting('wal_segment_size'))";
         let doing = "look for the log";
         let rows = ask(&*self.admin().await?, doing, SEGMENT, &[]).await?;
@@ -126,7 +126,7 @@ impl RunningPostgres {
         let (files, range) = (folder.clone(), end.position.0 - bytes..end.position.0);
         let verify = move || {
             let path_of = |number| files.join(ancestry.segment_file(number, segment_bytes));
-            WalFiles::new(&path_of, segment_bytes).first_bad_record(range)
+            TimelineWalReader::new(&path_of, segment_bytes).first_bad_record(range)
         };
         if bytes > 0
             && let Some(at) = blocking(verify)
@@ -137,7 +137,7 @@ impl RunningPostgres {
                 why: format!("the WAL is damaged or missing at {}", WalPosition(at)),
             });
         }
-        let part = |name: String, at, bytes| LogFileRange {
+        let part = |name: String, at, bytes| TransactionLogFileRange {
             path: folder.join(&name),
             name,
             at,
@@ -150,7 +150,7 @@ impl RunningPostgres {
             left_at = Some(after.position.0);
         }
         parts.extend(segments.into_iter().map(|s| part(s.file, s.at, s.bytes)));
-        Ok(LogRanges {
+        Ok(NewLogFileRanges {
             parts,
             end,
             left_at,

@@ -50,7 +50,7 @@ pub struct ProxyConfig {
 
 /// The servers to which a proxy sends the clients of one role: writer or reader.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct TargetServers {
+pub struct PoolTargetServers {
     /// The failover epoch of these servers. When it changes, all server connections are closed.
     pub epoch: Epoch,
     /// The database servers that get new transactions. Without any, clients wait.

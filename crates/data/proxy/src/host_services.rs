@@ -9,7 +9,7 @@ use crate::config::EndpointRole;
 
 /// How a client proves who it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PasswordMethod {
+pub enum ClientAuthMethod {
     /// Clients authenticate with SCRAM-SHA-256 on PostgreSQL, or with either of MySQL's two password hashing plugins.
     Default,
     /// Clients authenticate with PostgreSQL's MD5 password method.
@@ -24,7 +24,7 @@ pub struct UserCredentials {
     /// The password with which the proxy logs in to the database servers.
     pub password: String,
     /// The authentication method for clients.
-    pub method: PasswordMethod,
+    pub method: ClientAuthMethod,
 }
 
 /// The proxy's access to credentials, TLS certificates, and the nodes that run the database servers.

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use quorate_sql_lexer::{Dialect, TokenKind, Tokens};
+use quorate_sql_lexer::{Dialect, SqlTokenIterator, TokenKind};
 
 use crate::config::WireProtocol;
 
@@ -52,7 +52,7 @@ impl<'a> Token<'a> {
 }
 
 #[derive(Clone)]
-pub(crate) struct Lexer<'a>(Tokens<'a>);
+pub(crate) struct Lexer<'a>(SqlTokenIterator<'a>);
 
 impl<'a> Lexer<'a> {
     pub(crate) fn new(sql: &'a [u8], protocol: WireProtocol) -> Lexer<'a> {
@@ -60,7 +60,7 @@ impl<'a> Lexer<'a> {
             WireProtocol::Postgres => Dialect::Postgres,
             WireProtocol::Mysql => Dialect::Mysql,
         };
-        Lexer(Tokens::new(sql, dialect))
+        Lexer(SqlTokenIterator::new(sql, dialect))
     }
 
     pub(crate) fn token(&mut self) -> Token<'a> {

@@ -1,6 +1,6 @@
 //! A connection pooler for PostgreSQL, MySQL and MariaDB (`docs/design/proxy.md`).
 //!
-//! Must not know the catalog, or which server should lead: it follows the [`TargetServers`] that it is given.
+//! Must not know the catalog, or which server should lead: it follows the [`PoolTargetServers`] that it is given.
 //!
 //! Invariants
 //! - A client's statement is sent to one server, once.
@@ -21,8 +21,8 @@ mod proxy_state;
 mod server_login;
 mod session_error;
 
-pub use config::{EndpointRole, ProxyConfig, TargetServers, WireProtocol};
-pub use host_services::{HostServices, PasswordMethod, UserCredentials};
+pub use config::{EndpointRole, PoolTargetServers, ProxyConfig, WireProtocol};
+pub use host_services::{ClientAuthMethod, HostServices, UserCredentials};
 pub use pool::PoolStats;
 pub use proxy::Proxy;
 pub use session_error::SessionError;

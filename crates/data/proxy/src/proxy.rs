@@ -7,17 +7,17 @@ use async_trait::async_trait;
 use tokio::net::TcpStream;
 
 use crate::buffered_connection::BufferedConnection;
-use crate::config::{EndpointRole, ProxyConfig, TargetServers, WireProtocol};
+use crate::config::{EndpointRole, PoolTargetServers, ProxyConfig, WireProtocol};
 use crate::host_services::HostServices;
 use crate::pool::PoolStats;
-use crate::proxy_state::{ProxyState, ServerConnection};
+use crate::proxy_state::{ProtocolServerConnection, ProxyState};
 use crate::session_error::{Result, SessionError};
 
 /// One DB proxy in one process. Its sessions hand connections to each other, so they are quickest on one thread.
 #[async_trait]
 pub trait Proxy: Send + Sync {
     /// Sets the proxy's settings, and the servers for its writer and reader endpoints. Call it before the first client.
-    fn configure(&self, config: ProxyConfig, routes: [TargetServers; 2]);
+    fn configure(&self, config: ProxyConfig, routes: [PoolTargetServers; 2]);
 
     /// Runs a client's session to its end.
     async fn serve(&self, role: EndpointRole, stream: TcpStream);
@@ -64,8 +64,8 @@ impl WireProtocol {
 }
 
 #[async_trait]
-impl<S: ServerConnection> Proxy for ProxyState<S> {
-    fn configure(&self, config: ProxyConfig, routes: [TargetServers; 2]) {
+impl<S: ProtocolServerConnection> Proxy for ProxyState<S> {
+    fn configure(&self, config: ProxyConfig, routes: [PoolTargetServers; 2]) {
         let (share, gateways) = (config.connections_share, config.gateways);
         self.set_config(config);
         for (pool, route) in self.pools.iter().zip(routes) {

@@ -10,9 +10,9 @@ use tokio::time::timeout;
 use crate::buffered_connection::BufferedConnection;
 use crate::client_registry::{ClientRegistry, ConnectedClient};
 use crate::config::{EndpointRole, ProxyConfig};
-use crate::host_services::{HostServices, PasswordMethod, UserCredentials};
-use crate::pool::{ConnectionLease, Pool, PoolKey, PooledConnection, ServerStatus};
-use crate::server_login::{LoginOutcome, PendingLogins};
+use crate::host_services::{ClientAuthMethod, HostServices, UserCredentials};
+use crate::pool::{ConnectionLease, Pool, PoolKey, PooledConnection, ServerDrainStatus};
+use crate::server_login::{PendingServerLogins, ServerLoginOutcome};
 use crate::session_error::{Result, SessionError};
 
 /// Timeout for a client's login, and for the proxy's own at a server.
@@ -23,14 +23,14 @@ pub(crate) const RETRY_AWAY: Duration = Duration::from_millis(25);
 const RETRY_REFUSED: Duration = Duration::from_millis(250);
 
 /// A server connection of one wire protocol, with the handling of that protocol's client sessions.
-pub(crate) trait ServerConnection: PooledConnection + Sized {
+pub(crate) trait ProtocolServerConnection: PooledConnection + Sized {
     /// The protocol-specific state that a DB proxy keeps across its clients' sessions.
     type Cache: Default + Send + Sync;
 
     /// The server's greeting, which a client gets at its login.
     type Greeting: Clone + Send + Sync;
 
-    fn welcome(&self) -> &Arc<LoginOutcome<Self::Greeting>>;
+    fn welcome(&self) -> &Arc<ServerLoginOutcome<Self::Greeting>>;
 
     /// Whether the server says that this connection's login would succeed again, with the same outcome. Leaves the session as it is.
     fn is_login_repeatable(&mut self) -> impl Future<Output = Result<bool>> + Send;
@@ -56,22 +56,22 @@ pub(crate) trait ServerConnection: PooledConnection + Sized {
     fn report(peer: &mut BufferedConnection, failure: &SessionError);
 }
 
-pub(crate) struct ProxyState<S: ServerConnection> {
+pub(crate) struct ProxyState<S: ProtocolServerConnection> {
     pub(crate) host: Arc<dyn HostServices>,
     pub(crate) clients: ClientRegistry,
     pub(crate) cache: S::Cache,
-    pub(crate) logins: PendingLogins<S::Greeting>,
+    pub(crate) logins: PendingServerLogins<S::Greeting>,
     pub(crate) pools: [Arc<Pool<S>>; 2],
     config: Mutex<Arc<ProxyConfig>>,
 }
 
-impl<S: ServerConnection> ProxyState<S> {
+impl<S: ProtocolServerConnection> ProxyState<S> {
     pub(crate) fn new(host: Arc<dyn HostServices>) -> Self {
         ProxyState {
             host,
             clients: ClientRegistry::default(),
             cache: S::Cache::default(),
-            logins: PendingLogins::new(),
+            logins: PendingServerLogins::new(),
             pools: [Pool::new(), Pool::new()],
             config: Mutex::default(),
         }
@@ -114,12 +114,12 @@ impl<S: ServerConnection> ProxyState<S> {
         &self,
         user: &str,
         peer: &BufferedConnection,
-    ) -> Result<PasswordMethod> {
+    ) -> Result<ClientAuthMethod> {
         if !peer.is_encrypted && self.config().requires_tls {
             return Err(SessionError::TlsRequired);
         }
         match self.account(user).await?.method {
-            PasswordMethod::Token if !peer.is_encrypted => Err(SessionError::TlsRequired),
+            ClientAuthMethod::Token if !peer.is_encrypted => Err(SessionError::TlsRequired),
             method => Ok(method),
         }
     }
@@ -161,7 +161,7 @@ impl<S: ServerConnection> ProxyState<S> {
         client: &ConnectedClient,
         peer: &mut BufferedConnection,
         login: &Arc<PoolKey>,
-        welcome: &LoginOutcome<S::Greeting>,
+        welcome: &ServerLoginOutcome<S::Greeting>,
         last_lease: u64,
     ) -> Result<ConnectionLease<S>> {
         let config = self.config();
@@ -204,10 +204,10 @@ impl<S: ServerConnection> ProxyState<S> {
                 let mut server = lease.server.clone();
                 tokio::select! {
                     attempt = Box::pin(self.fill(pool, &mut lease, &mut first_refusal)) => attempt?,
-                    () = server.falls_to(ServerStatus::Retiring) => {}
+                    () = server.falls_to(ServerDrainStatus::Retiring) => {}
                 }
             }
-            if lease.is_connected() && lease.server.standing() == ServerStatus::Target {
+            if lease.is_connected() && lease.server.standing() == ServerDrainStatus::Target {
                 return Ok(lease);
             }
             if began.elapsed() >= limit {

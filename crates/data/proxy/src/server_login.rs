@@ -9,8 +9,8 @@ use tokio::time::timeout;
 
 use crate::buffered_connection::BufferedConnection;
 use crate::config::EndpointRole;
-use crate::pool::{ConnectionLease, PoolKey, ServerStatus};
-use crate::proxy_state::{ProxyState, RETRY_AWAY, ServerConnection};
+use crate::pool::{ConnectionLease, PoolKey, ServerDrainStatus};
+use crate::proxy_state::{ProtocolServerConnection, ProxyState, RETRY_AWAY};
 use crate::session_error::{Result, SessionError};
 
 /// Maximum concurrent logins outside the pools. They use the connections that the pools leave free.
@@ -18,7 +18,7 @@ const LOGINS_MAX: usize = 2;
 const WAKE_EVERY: Duration = Duration::from_secs(1);
 
 /// The outcome of a connection's login at a server.
-pub(crate) struct LoginOutcome<G> {
+pub(crate) struct ServerLoginOutcome<G> {
     /// When the login began.
     pub(crate) began: Instant,
     /// A digest of what the server reads only at a login, such as the role's settings or the account's global privileges.
@@ -27,28 +27,29 @@ pub(crate) struct LoginOutcome<G> {
     pub(crate) greeting: G,
 }
 
-impl<G> LoginOutcome<G> {
+impl<G> ServerLoginOutcome<G> {
     /// Whether a connection with this welcome has what the account had at a client's login, or something newer.
-    pub(crate) fn suits(&self, client: &LoginOutcome<G>) -> bool {
+    pub(crate) fn suits(&self, client: &ServerLoginOutcome<G>) -> bool {
         self.account_digest == client.account_digest || self.began >= client.began
     }
 }
 
 /// The last login of a group of waiting clients: when it began, and its outcome.
-type LastLoginAttempt<G> = tokio::sync::Mutex<Option<(Instant, Result<Arc<LoginOutcome<G>>>)>>;
+type SharedLoginAttempt<G> =
+    tokio::sync::Mutex<Option<(Instant, Result<Arc<ServerLoginOutcome<G>>>)>>;
 
 /// Each group's last login, for as long as a client waits for it.
-type LoginQueues<G> = HashMap<(EndpointRole, PoolKey), Weak<LastLoginAttempt<G>>>;
+type LoginAttemptsByPoolKey<G> = HashMap<(EndpointRole, PoolKey), Weak<SharedLoginAttempt<G>>>;
 
 /// The logins in progress. Clients with the same login that arrive during one share the next.
-pub(crate) struct PendingLogins<G> {
-    queues: Mutex<LoginQueues<G>>,
+pub(crate) struct PendingServerLogins<G> {
+    queues: Mutex<LoginAttemptsByPoolKey<G>>,
     permits: tokio::sync::Semaphore,
 }
 
-impl<G> PendingLogins<G> {
+impl<G> PendingServerLogins<G> {
     pub(crate) fn new() -> Self {
-        PendingLogins {
+        PendingServerLogins {
             queues: Mutex::default(),
             permits: tokio::sync::Semaphore::new(LOGINS_MAX),
         }
@@ -58,8 +59,8 @@ impl<G> PendingLogins<G> {
     async fn share(
         &self,
         key: (EndpointRole, PoolKey),
-        log_in: impl Future<Output = Result<Arc<LoginOutcome<G>>>>,
-    ) -> Result<Arc<LoginOutcome<G>>> {
+        log_in: impl Future<Output = Result<Arc<ServerLoginOutcome<G>>>>,
+    ) -> Result<Arc<ServerLoginOutcome<G>>> {
         let arrived = Instant::now();
         let queue = {
             let mut queues = self.queues.lock().expect("no holder of the lock panics");
@@ -91,14 +92,14 @@ impl<G> PendingLogins<G> {
     }
 }
 
-impl<S: ServerConnection> ProxyState<S> {
+impl<S: ProtocolServerConnection> ProxyState<S> {
     /// Lets the server decide on a client whose password the proxy has accepted. Waits through failovers.
     pub(crate) async fn admit(
         &self,
         role: EndpointRole,
         peer: &mut BufferedConnection,
         login: &Arc<PoolKey>,
-    ) -> Result<Arc<LoginOutcome<S::Greeting>>> {
+    ) -> Result<Arc<ServerLoginOutcome<S::Greeting>>> {
         let key = (role, PoolKey::clone(login));
         let admitting = self.logins.share(key, self.log_in_anew(role, login));
         tokio::select! {
@@ -112,7 +113,7 @@ impl<S: ServerConnection> ProxyState<S> {
         &self,
         role: EndpointRole,
         login: &Arc<PoolKey>,
-    ) -> Result<Arc<LoginOutcome<S::Greeting>>> {
+    ) -> Result<Arc<ServerLoginOutcome<S::Greeting>>> {
         let pool = self.pool(role);
         let mut routes = pool.route.subscribe();
         let mut first_refusal = None;
@@ -144,7 +145,7 @@ impl<S: ServerConnection> ProxyState<S> {
             };
             let outcome = tokio::select! {
                 outcome = connecting => outcome,
-                () = server.falls_to(ServerStatus::Retiring) => continue,
+                () = server.falls_to(ServerDrainStatus::Retiring) => continue,
             };
             match outcome {
                 Ok(connection) => return Ok(connection.welcome().clone()),
@@ -171,9 +172,9 @@ impl<S: ServerConnection> ProxyState<S> {
 }
 
 /// The welcome of a pooled connection that is new, or whose login the server would repeat.
-async fn pooled_login_outcome<S: ServerConnection>(
+async fn pooled_login_outcome<S: ProtocolServerConnection>(
     mut lease: ConnectionLease<S>,
-) -> Option<Arc<LoginOutcome<S::Greeting>>> {
+) -> Option<Arc<ServerLoginOutcome<S::Greeting>>> {
     let (began, mut server) = (Instant::now(), lease.server.clone());
     let welcome = lease.connection().welcome().clone();
     if lease.previous.is_none() {
@@ -182,14 +183,14 @@ async fn pooled_login_outcome<S: ServerConnection>(
     }
     let answer = tokio::select! {
         answer = lease.connection().is_login_repeatable() => answer,
-        () = server.falls_to(ServerStatus::Gone) => return None,
+        () = server.falls_to(ServerDrainStatus::Gone) => return None,
     };
     let is_repeatable = answer
         .inspect_err(|failure| tracing::debug!(%failure, "a login could not be checked"))
         .ok()?;
     lease.put_back();
     is_repeatable.then(|| {
-        Arc::new(LoginOutcome {
+        Arc::new(ServerLoginOutcome {
             began,
             account_digest: welcome.account_digest.clone(),
             greeting: welcome.greeting.clone(),
@@ -203,8 +204,8 @@ mod tests {
 
     use super::*;
 
-    fn welcome(account: u8) -> Arc<LoginOutcome<()>> {
-        Arc::new(LoginOutcome {
+    fn welcome(account: u8) -> Arc<ServerLoginOutcome<()>> {
+        Arc::new(ServerLoginOutcome {
             began: Instant::now(),
             account_digest: vec![account],
             greeting: (),
@@ -213,7 +214,7 @@ mod tests {
 
     #[tokio::test]
     async fn clients_share_only_a_login_that_began_after_they_came() {
-        let (logins, count) = (PendingLogins::new(), Cell::new(0));
+        let (logins, count) = (PendingServerLogins::new(), Cell::new(0));
         let client = async || {
             let log_in = async {
                 count.set(count.get() + 1);
@@ -232,7 +233,7 @@ mod tests {
 
     #[test]
     fn a_connection_from_before_a_change_of_the_account_suits_no_later_client() {
-        let earlier = |account| LoginOutcome {
+        let earlier = |account| ServerLoginOutcome {
             began: Instant::now() - Duration::from_secs(1),
             account_digest: vec![account],
             greeting: (),

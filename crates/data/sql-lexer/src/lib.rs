@@ -6,4 +6,4 @@
 
 mod tokens;
 
-pub use tokens::{Dialect, Token, TokenKind, Tokens};
+pub use tokens::{Dialect, SqlTokenIterator, Token, TokenKind};

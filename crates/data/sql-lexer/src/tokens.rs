@@ -39,7 +39,7 @@ pub struct Token<'a> {
 
 /// An iterator over the tokens of SQL, by the engines' default settings.
 #[derive(Debug, Clone)]
-pub struct Tokens<'a> {
+pub struct SqlTokenIterator<'a> {
     rest: &'a [u8],
     is_mysql: bool,
     hides_strings: bool,
@@ -47,17 +47,17 @@ pub struct Tokens<'a> {
 }
 
 /// A token's class, its length, and the lengths of its opening and closing quotes.
-type TokenExtent = (TokenKind, usize, usize, usize);
+type ScannedTokenLengths = (TokenKind, usize, usize, usize);
 
 fn is_word_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..)
 }
 
-impl<'a> Tokens<'a> {
+impl<'a> SqlTokenIterator<'a> {
     /// Starts at the first byte.
     #[must_use]
-    pub fn new(sql: &'a [u8], dialect: Dialect) -> Tokens<'a> {
-        Tokens {
+    pub fn new(sql: &'a [u8], dialect: Dialect) -> SqlTokenIterator<'a> {
+        SqlTokenIterator {
             rest: sql,
             is_mysql: dialect == Dialect::Mysql,
             hides_strings: false,
@@ -68,8 +68,8 @@ impl<'a> Tokens<'a> {
     /// For text whose strings must not show, whatever the session's settings were. A string with a backslash before a quote takes
     /// the rest, and MySQL has dollar quotes too.
     #[must_use]
-    pub fn hiding_strings(self) -> Tokens<'a> {
-        Tokens {
+    pub fn hiding_strings(self) -> SqlTokenIterator<'a> {
+        SqlTokenIterator {
             hides_strings: true,
             ..self
         }
@@ -90,7 +90,7 @@ impl<'a> Tokens<'a> {
     }
 
     /// `open` is the length of the opening quote with its prefix.
-    fn quoted(&self, kind: TokenKind, open: usize, has_escapes: bool) -> TokenExtent {
+    fn quoted(&self, kind: TokenKind, open: usize, has_escapes: bool) -> ScannedTokenLengths {
         let is_ambiguous = self.hides_strings && kind == TokenKind::String;
         let quote = self.rest[open - 1];
         let mut at = open;
@@ -107,7 +107,7 @@ impl<'a> Tokens<'a> {
         (kind, self.rest.len(), open, 0)
     }
 
-    fn dollar_quoted(&self) -> Option<TokenExtent> {
+    fn dollar_quoted(&self) -> Option<ScannedTokenLengths> {
         let open = self.end_of(1, |byte| byte != b'$' && is_word_byte(byte)) + 1;
         let (tag, after) = self.rest.split_at_checked(open)?;
         if !tag.ends_with(b"$") || tag[1].is_ascii_digit() {
@@ -131,7 +131,7 @@ impl<'a> Tokens<'a> {
         at
     }
 
-    fn extent(&mut self) -> Option<TokenExtent> {
+    fn extent(&mut self) -> Option<ScannedTokenLengths> {
         let (kind, length) = match (self.rest, self.is_mysql) {
             ([], _) => return None,
             ([..=b' ', ..], _) => (TokenKind::Blank, self.end_of(0, |byte| byte <= b' ')),
@@ -176,7 +176,7 @@ impl<'a> Tokens<'a> {
     }
 }
 
-impl<'a> Iterator for Tokens<'a> {
+impl<'a> Iterator for SqlTokenIterator<'a> {
     type Item = Token<'a>;
 
     fn next(&mut self) -> Option<Token<'a>> {
@@ -196,7 +196,7 @@ mod tests {
 
     use super::*;
 
-    fn words(tokens: Tokens<'_>) -> String {
+    fn words(tokens: SqlTokenIterator<'_>) -> String {
         let words = tokens.filter(|token| token.kind == TokenKind::Word);
         Vec::from_iter(words.map(|token| String::from_utf8_lossy(token.raw))).join(" ")
     }
@@ -204,13 +204,19 @@ mod tests {
     #[test]
     fn strings_and_comments_hide_their_words() {
         let postgres = br#"a 'x''x\' b E'x\'x' $t$ x $$ x $t$ c /* x /* x */ x */ d "x" $1 --x"#;
-        assert_eq!(words(Tokens::new(postgres, Dialect::Postgres)), "a b c d 1");
         assert_eq!(
-            words(Tokens::new(postgres, Dialect::Postgres).hiding_strings()),
+            words(SqlTokenIterator::new(postgres, Dialect::Postgres)),
+            "a b c d 1"
+        );
+        assert_eq!(
+            words(SqlTokenIterator::new(postgres, Dialect::Postgres).hiding_strings()),
             "a"
         );
         let mysql = b"a 'x\\'x' \"x\" `x` /* x /* x */ b --c #x\n /*!50700 d */ -- x\n /*M! e */";
-        assert_eq!(words(Tokens::new(mysql, Dialect::Mysql)), "a b c d e");
+        assert_eq!(
+            words(SqlTokenIterator::new(mysql, Dialect::Mysql)),
+            "a b c d e"
+        );
     }
 
     proptest! {
@@ -218,7 +224,7 @@ mod tests {
 
         #[test]
         fn the_tokens_of_any_text_are_that_text(sql in r#"(/\*|\*/|--|[-'"`$\\#!Me1é; \n]){0,16}"#, is_mysql: bool, hides: bool) {
-            let tokens = Tokens::new(sql.as_bytes(), if is_mysql { Dialect::Mysql } else { Dialect::Postgres });
+            let tokens = SqlTokenIterator::new(sql.as_bytes(), if is_mysql { Dialect::Mysql } else { Dialect::Postgres });
             let tokens = if hides { tokens.hiding_strings() } else { tokens };
             let pieces = Vec::from_iter(tokens.map(|token| str::from_utf8(token.raw).unwrap()));
             prop_assert!(pieces.iter().all(|piece| !piece.is_empty()));
@@ -234,7 +240,7 @@ mod tests {
                 (Dialect::Mysql, format!("'{}'", text.replace('\\', r"\\").replace('\'', r"\'"))),
                 (Dialect::Mysql, format!("`{}`", text.replace('`', "``"))),
             ] {
-                prop_assert_eq!(words(Tokens::new(format!("b {quoted} c").as_bytes(), dialect)), "b c");
+                prop_assert_eq!(words(SqlTokenIterator::new(format!("b {quoted} c").as_bytes(), dialect)), "b c");
             }
         }
     }

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::error::{Result, bail};
-use crate::evaluate::{ResourceAttributes, is_unknown};
-use crate::template::{RemovalPolicy, Template};
-use crate::types::ResourceType;
-use crate::value::differing;
+use crate::evaluate::{ResourceAttributeValues, is_unknown};
+use crate::json_values::differing;
+use crate::template::{RemovalPolicy, ValidatedTemplate};
+use crate::types::ResourceTypeDefinition;
 
 /// A CloudFormation stack's resource, in the state of its last deployment.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -19,7 +19,7 @@ pub struct DeployedResource {
     /// The properties, evaluated except for dynamic references.
     pub properties: Value,
     /// The resource's attributes, including the value of `Ref`.
-    pub attributes: ResourceAttributes,
+    pub attributes: ResourceAttributeValues,
     /// `DeletionPolicy`.
     pub on_delete: RemovalPolicy,
     /// `UpdateReplacePolicy`.
@@ -41,7 +41,7 @@ pub enum ChangeAction {
 /// Whether a CloudFormation change replaces the resource with a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "these are AWS's names")]
-pub enum ResourceReplacement {
+pub enum ReplacementRequirement {
     False,
     Conditional,
     True,
@@ -57,7 +57,7 @@ pub struct ResourceChange {
     /// The kind of change.
     pub action: ChangeAction,
     /// The properties that change or may change, each with whether that replaces the resource.
-    pub properties: BTreeMap<String, ResourceReplacement>,
+    pub properties: BTreeMap<String, ReplacementRequirement>,
     /// The fate of the old resource, if it is removed or replaced.
     pub policy: RemovalPolicy,
 }
@@ -65,30 +65,30 @@ pub struct ResourceChange {
 impl ResourceChange {
     /// The most severe replacement that any changed property requires.
     #[must_use]
-    pub fn replacement(&self) -> ResourceReplacement {
+    pub fn replacement(&self) -> ReplacementRequirement {
         self.properties
             .values()
             .max()
             .copied()
-            .unwrap_or(ResourceReplacement::False)
+            .unwrap_or(ReplacementRequirement::False)
     }
 }
 
-fn replacement(old: &DeployedResource, new: &Value, property: &str) -> ResourceReplacement {
-    match ResourceType::named(&old.kind) {
-        Some(own) if !own.may_replace(property) => ResourceReplacement::False,
+fn replacement(old: &DeployedResource, new: &Value, property: &str) -> ReplacementRequirement {
+    match ResourceTypeDefinition::named(&old.kind) {
+        Some(own) if !own.may_replace(property) => ReplacementRequirement::False,
         Some(own) if !is_unknown(&new[property]) && own.replaces(property, old, new) => {
-            ResourceReplacement::True
+            ReplacementRequirement::True
         }
-        Some(_) if !is_unknown(&new[property]) => ResourceReplacement::False,
+        Some(_) if !is_unknown(&new[property]) => ReplacementRequirement::False,
         // Replacement is uncertain if it depends on an unknown value, on a forwarded service, or on a nested template.
-        _ => ResourceReplacement::Conditional,
+        _ => ReplacementRequirement::Conditional,
     }
 }
 
 /// Computes the change set that brings a stack's deployed resources in line with the template.
 pub fn changes(
-    template: &Template<'_>,
+    template: &ValidatedTemplate<'_>,
     mut deployed: BTreeMap<&str, &DeployedResource>,
 ) -> Result<Vec<ResourceChange>> {
     let mut known = BTreeMap::new();
@@ -115,14 +115,14 @@ pub fn changes(
                 declared.id
             );
         }
-        let own = ResourceType::named(&old.kind);
+        let own = ResourceTypeDefinition::named(&old.kind);
         let new = template.preview(&declared.id, &known)?;
         for name in differing(&old.properties, &new) {
             change
                 .properties
                 .insert(name.to_owned(), replacement(old, &new, name));
         }
-        let group = own.and_then(ResourceType::parameter_group_property);
+        let group = own.and_then(ResourceTypeDefinition::parameter_group_property);
         if let Some(group) =
             group.filter(|_| declared.depends_on.iter().any(|id| retuned.contains(id)))
         {
@@ -130,9 +130,10 @@ pub fn changes(
             change
                 .properties
                 .entry(group.into())
-                .or_insert(ResourceReplacement::False);
+                .or_insert(ReplacementRequirement::False);
             retuned.insert(&declared.id);
-        } else if own.is_some_and(ResourceType::is_parameter_group) && !change.properties.is_empty()
+        } else if own.is_some_and(ResourceTypeDefinition::is_parameter_group)
+            && !change.properties.is_empty()
         {
             retuned.insert(&declared.id);
         }
@@ -140,9 +141,9 @@ pub fn changes(
             // A nested stack always counts as changed: the same URL may hold a new template.
             change
                 .properties
-                .insert("TemplateURL".into(), ResourceReplacement::Conditional);
+                .insert("TemplateURL".into(), ReplacementRequirement::Conditional);
         }
-        if change.replacement() == ResourceReplacement::False {
+        if change.replacement() == ReplacementRequirement::False {
             let mut attributes = old.attributes.clone();
             attributes.retain(|attribute, _| {
                 !own.is_some_and(|own| {

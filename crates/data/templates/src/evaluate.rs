@@ -6,10 +6,10 @@ use serde_json::{Map, Value, json};
 
 use crate::error::{Result, bail};
 use crate::intrinsic_functions;
+use crate::json_values::{children_mut, fields, items, text, weight};
 use crate::parameters::typed;
 use crate::parse::WEIGHT_MAX;
 use crate::transforms::has_untranslated;
-use crate::value::{children_mut, fields, items, text, weight};
 
 /// The key in a resource's attributes under which the value of `Ref` is stored.
 pub const REF: &str = "Ref";
@@ -18,7 +18,7 @@ pub const SKIPPED: &str = "skipped-";
 const UNKNOWN: &str = "Fn::Unknown";
 
 /// A CloudFormation resource's attribute values, by name.
-pub type ResourceAttributes = BTreeMap<String, Value>;
+pub type ResourceAttributeValues = BTreeMap<String, Value>;
 
 /// The inputs of a template's expressions other than resources: parameters, and other stacks' exports.
 #[derive(Debug, Clone, Default)]
@@ -68,7 +68,7 @@ pub(crate) fn is_unknown(value: &Value) -> bool {
 pub(crate) struct ExpressionEvaluator<'a> {
     document: &'a Value,
     environment: &'a ExpressionInputs,
-    resources: &'a BTreeMap<String, ResourceAttributes>,
+    resources: &'a BTreeMap<String, ResourceAttributeValues>,
     pub(crate) conditions: BTreeMap<String, bool>,
     /// The resources and attributes that the evaluated expressions have referred to.
     pub(crate) references: BTreeSet<(String, String)>,
@@ -81,7 +81,7 @@ impl<'a> ExpressionEvaluator<'a> {
     pub(crate) fn new(
         document: &'a Value,
         environment: &'a ExpressionInputs,
-        resources: &'a BTreeMap<String, ResourceAttributes>,
+        resources: &'a BTreeMap<String, ResourceAttributeValues>,
     ) -> Self {
         ExpressionEvaluator {
             document,

@@ -4,8 +4,8 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use ipnet::IpNet;
 use serde_json::{Value, json};
 
+use crate::json_values::{is_same, is_true, items, text};
 use crate::parse::WEIGHT_MAX;
-use crate::value::{is_same, is_true, items, text};
 
 /// Evaluates an intrinsic function. None for an unknown function or invalid arguments.
 pub(crate) fn apply(name: &str, argument: &Value) -> Option<Value> {

@@ -6,6 +6,7 @@ mod change_set;
 mod error;
 mod evaluate;
 mod intrinsic_functions;
+pub mod json_values;
 mod parameters;
 mod parse;
 mod schedule;
@@ -15,15 +16,14 @@ mod template;
 mod tests;
 pub mod transforms;
 pub mod types;
-pub mod value;
 
 pub use change_set::{
-    ChangeAction, DeployedResource, ResourceChange, ResourceReplacement, changes,
+    ChangeAction, DeployedResource, ReplacementRequirement, ResourceChange, changes,
 };
 pub use error::{Result, TemplateError};
-pub use evaluate::{ExpressionInputs, REF, ResourceAttributes, SKIPPED};
+pub use evaluate::{ExpressionInputs, REF, ResourceAttributeValues, SKIPPED};
 pub use parameters::{bind_parameters, is_hidden};
 pub use parse::{TEMPLATE_BYTES_MAX, parse};
 pub use schedule::DeploymentSchedule;
-pub use stack_policy::{StackPolicy, UpdateAction};
-pub use template::{DeclaredResource, RemovalPolicy, StackOutput, Template};
+pub use stack_policy::{StackPolicy, StackPolicyUpdateAction};
+pub use template::{DeclaredResource, RemovalPolicy, StackOutput, ValidatedTemplate};

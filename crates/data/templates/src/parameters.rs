@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::error::{Result, bail};
-use crate::value::{fields, is_true, items, text};
+use crate::json_values::{fields, is_true, items, text};
 
 /// Validates a stack's parameter values, and fills in defaults. No error quotes a value, which may be a password.
 pub fn bind_parameters(

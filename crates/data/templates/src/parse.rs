@@ -6,7 +6,7 @@ use granit_parser::{Event, Parser, ScalarStyle, StrInput, Tag};
 use serde_json::{Map, Value, json};
 
 use crate::error::{Result, TemplateError, bail};
-use crate::value::{depth, fields, items, text, weight};
+use crate::json_values::{depth, fields, items, text, weight};
 
 /// Maximum size of a CloudFormation template, as at AWS.
 pub const TEMPLATE_BYTES_MAX: usize = 1 << 20;

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use crate::json_values::{fields, items, text};
 use crate::template::DeclaredResource;
-use crate::types::ResourceType;
-use crate::value::{fields, items, text};
+use crate::types::ResourceTypeDefinition;
 
 /// The most resources of one stack that are deployed at once.
 const RUNNING_MAX: usize = 32;
@@ -64,7 +64,8 @@ impl<'t> DeploymentSchedule<'t> {
 /// take no time gain nothing side by side, and emulators expect them in order.
 pub(crate) fn lane(kind: &str, resource: &Value) -> Option<String> {
     let is_slow = kind == "AWS::CloudFormation::Stack"
-        || ResourceType::named(kind).is_some_and(|own| own.holds_data && !own.ready.is_empty());
+        || ResourceTypeDefinition::named(kind)
+            .is_some_and(|own| own.holds_data && !own.ready.is_empty());
     let parents = ["DBClusterIdentifier", "SourceDBInstanceIdentifier"];
     let parent = parents
         .iter()
@@ -84,8 +85,8 @@ pub(crate) fn add_dependencies_by_name(
     let mut owners: BTreeMap<String, String> = BTreeMap::new();
     for declared in ordered {
         let mut own = properties[&declared.id].clone();
-        let name = ResourceType::named(&declared.kind)
-            .map(|it| text(&crate::value::take(&mut own, it.name_property())));
+        let name = ResourceTypeDefinition::named(&declared.kind)
+            .map(|it| text(&crate::json_values::take(&mut own, it.name_property())));
         let mut waiting = vec![&own];
         while let Some(value) = waiting.pop() {
             match value {
@@ -107,7 +108,7 @@ pub(crate) fn add_dependencies_by_name(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ExpressionInputs, Template, parse};
+    use crate::{ExpressionInputs, ValidatedTemplate, parse};
 
     #[test]
     fn slow_resources_run_side_by_side_unless_one_names_another_or_shares_its_cluster() {
@@ -119,7 +120,7 @@ mod tests {
             E: {Type: Other}
             F: {Type: Other}";
         let document = parse(text).unwrap();
-        let template = Template::new(&document, ExpressionInputs::default()).unwrap();
+        let template = ValidatedTemplate::new(&document, ExpressionInputs::default()).unwrap();
         let mut schedule = DeploymentSchedule::new(&template.resources);
         for expected in ["ADE", "BF", "C", ""] {
             let wave = Vec::from_iter(std::iter::from_fn(|| schedule.start()).map(|it| it.1));

@@ -4,7 +4,7 @@ use quorate_policy::is_like;
 use serde_json::Value;
 
 use crate::error::{Result, bail};
-use crate::value::{fields, items, text};
+use crate::json_values::{fields, items, text};
 
 const BYTES_MAX: usize = 16_384;
 const FIELDS: [&str; 8] = [
@@ -30,7 +30,7 @@ const RESOURCE_PREFIX: &str = "LogicalResourceId/";
 /// An update's action on a resource that the stack already has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs, reason = "these are AWS's names")]
-pub enum UpdateAction {
+pub enum StackPolicyUpdateAction {
     Modify,
     Replace,
     Delete,
@@ -63,7 +63,12 @@ impl StackPolicy {
     }
 
     /// Refuses an action that a statement denies, or that none allows.
-    pub fn check(&self, action: UpdateAction, logical_id: &str, kind: &str) -> Result<()> {
+    pub fn check(
+        &self,
+        action: StackPolicyUpdateAction,
+        logical_id: &str,
+        kind: &str,
+    ) -> Result<()> {
         let (action, resource) = (
             format!("Update:{action:?}"),
             format!("{RESOURCE_PREFIX}{logical_id}"),
@@ -154,7 +159,7 @@ mod tests {
     fn policy(second: &Value) -> Result<StackPolicy> {
         let mut denial =
             json!({ "Effect": "Deny", "Principal": "*", "Action": "Update:*", "Resource": "*" });
-        crate::value::merge(&mut denial, second);
+        crate::json_values::merge(&mut denial, second);
         let all = json!({ "Effect": "Allow", "Principal": "*", "Action": "Update:*", "NotResource": "LogicalResourceId/Frozen" });
         StackPolicy::parse(&json!({ "Statement": [all, denial] }).to_string())
     }
@@ -187,9 +192,10 @@ mod tests {
             (like("StringLike"), "Orders", false),
             (like("StringEquals"), "Orders", true),
         ] {
-            let outcome = policy(&denial)
-                .unwrap()
-                .check(UpdateAction::Replace, id, TABLE);
+            let outcome =
+                policy(&denial)
+                    .unwrap()
+                    .check(StackPolicyUpdateAction::Replace, id, TABLE);
             assert_eq!(outcome.is_ok(), is_allowed, "{denial} {id}");
         }
     }

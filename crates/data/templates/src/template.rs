@@ -6,11 +6,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::error::{Result, TemplateError, bail};
-use crate::evaluate::{ExpressionEvaluator, ExpressionInputs, REF, ResourceAttributes, is_unknown};
+use crate::evaluate::{
+    ExpressionEvaluator, ExpressionInputs, REF, ResourceAttributeValues, is_unknown,
+};
+use crate::json_values::{fields, items, text};
 use crate::parse::check_bounds;
 use crate::schedule::{add_dependencies_by_name, lane};
-use crate::types::ResourceType;
-use crate::value::{fields, items, text};
+use crate::types::ResourceTypeDefinition;
 
 /// Maximum resources in a template: twice AWS's quota.
 const RESOURCES_MAX: usize = 1_000;
@@ -86,7 +88,7 @@ pub struct StackOutput {
 
 /// A template with its parameters.
 #[derive(Debug)]
-pub struct Template<'a> {
+pub struct ValidatedTemplate<'a> {
     document: &'a Value,
     environment: ExpressionInputs,
     conditions: BTreeMap<String, bool>,
@@ -96,7 +98,7 @@ pub struct Template<'a> {
     pub imports: BTreeSet<String>,
 }
 
-impl<'a> Template<'a> {
+impl<'a> ValidatedTemplate<'a> {
     /// Validates a template's structure, as far as that needs no parameter values.
     pub fn check_form(document: &Value) -> Result<()> {
         check_bounds(document)?;
@@ -134,7 +136,7 @@ impl<'a> Template<'a> {
 
     /// Validates a template, as far as that is possible before any of its resources exists.
     pub fn new(document: &'a Value, environment: ExpressionInputs) -> Result<Self> {
-        Template::check_form(document)?;
+        ValidatedTemplate::check_form(document)?;
         let nothing = BTreeMap::new();
         let mut evaluator = ExpressionEvaluator::new(document, &environment, &nothing);
         evaluator.settle_conditions()?;
@@ -168,7 +170,8 @@ impl<'a> Template<'a> {
             let Some(resource) = resources.get_mut(&id) else {
                 bail!("Unresolved resource dependencies [{id}]: its condition is false.")
             };
-            if ResourceType::named(&resource.kind).is_some_and(|own| !own.has_attribute(&attribute))
+            if ResourceTypeDefinition::named(&resource.kind)
+                .is_some_and(|own| !own.has_attribute(&attribute))
             {
                 bail!(
                     "Resources/{id}: Requested attribute {attribute} does not exist in schema for {}",
@@ -179,7 +182,7 @@ impl<'a> Template<'a> {
         }
         let mut resources = in_order(resources)?;
         add_dependencies_by_name(&mut resources, &previews);
-        Ok(Template {
+        Ok(ValidatedTemplate {
             document,
             conditions: evaluator.conditions,
             imports: evaluator.imports,
@@ -190,7 +193,7 @@ impl<'a> Template<'a> {
 
     fn evaluator<'e>(
         &'e self,
-        resources: &'e BTreeMap<String, ResourceAttributes>,
+        resources: &'e BTreeMap<String, ResourceAttributeValues>,
     ) -> ExpressionEvaluator<'e> {
         let mut evaluator = ExpressionEvaluator::new(self.document, &self.environment, resources);
         evaluator.conditions.clone_from(&self.conditions);
@@ -201,7 +204,7 @@ impl<'a> Template<'a> {
     pub fn preview(
         &self,
         id: &str,
-        resources: &BTreeMap<String, ResourceAttributes>,
+        resources: &BTreeMap<String, ResourceAttributeValues>,
     ) -> Result<Value> {
         let mut all = properties(
             &mut self.evaluator(resources),
@@ -215,7 +218,7 @@ impl<'a> Template<'a> {
     pub fn properties(
         &self,
         id: &str,
-        resources: &BTreeMap<String, ResourceAttributes>,
+        resources: &BTreeMap<String, ResourceAttributeValues>,
     ) -> Result<Value> {
         let properties = self.preview(id, resources)?;
         if let Some((name, _)) = fields(&properties).find(|(_, value)| is_unknown(value)) {
@@ -227,7 +230,7 @@ impl<'a> Template<'a> {
     /// The outputs, once all resources exist.
     pub fn outputs(
         &self,
-        resources: &BTreeMap<String, ResourceAttributes>,
+        resources: &BTreeMap<String, ResourceAttributeValues>,
     ) -> Result<Vec<StackOutput>> {
         let all = outputs(&mut self.evaluator(resources), self.document)?
             .into_iter()
@@ -287,7 +290,7 @@ fn declare(
     }
     let kind = text(&resource["Type"]);
     let properties = properties(evaluator, resource)?;
-    let own = ResourceType::named(&kind);
+    let own = ResourceTypeDefinition::named(&kind);
     own.map(|own| own.check(&properties)).transpose()?;
     let mut policy = |name: &str| match serde_json::from_value(evaluator.evaluate(&resource[name])?)
     {

@@ -6,7 +6,7 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::types::{ResourceIdentity, ResourceType};
+use crate::types::{ResourceTypeDefinition, StackResourceIdentifiers};
 use crate::*;
 
 const HEAD: &str = "
@@ -31,7 +31,10 @@ fn value_of(expression: &str) -> Result<Value> {
         ..ExpressionInputs::default()
     };
     let document = transforms::unroll_loops(&document, &environment)?;
-    Ok(Template::new(&document, environment)?.properties("R", &BTreeMap::new())?["V"].take())
+    Ok(
+        ValidatedTemplate::new(&document, environment)?.properties("R", &BTreeMap::new())?["V"]
+            .take(),
+    )
 }
 
 #[test]
@@ -120,14 +123,19 @@ fn files_from_windows_are_the_same() {
 /// Plans all API calls that take a resource from its applied settings to the wanted ones. Returns the calls, and the resulting
 /// settings.
 fn walk(
-    own: &ResourceType,
+    own: &ResourceTypeDefinition,
     mut applied: Value,
     wanted: &Value,
     is_final: bool,
 ) -> Result<(Vec<String>, Value)> {
     let mut requests = Vec::new();
     for _ in 0..200 {
-        let Some(step) = own.next_step(&ResourceIdentity::default(), &applied, wanted, is_final)?
+        let Some(step) = own.next_step(
+            &StackResourceIdentifiers::default(),
+            &applied,
+            wanted,
+            is_final,
+        )?
         else {
             return Ok((requests, applied));
         };
@@ -145,7 +153,7 @@ fn walk(
 
 #[test]
 fn an_index_a_stream_and_backups_go_only_when_an_update_is_final() {
-    let own = ResourceType::named("AWS::DynamoDB::Table").unwrap();
+    let own = ResourceTypeDefinition::named("AWS::DynamoDB::Table").unwrap();
     let applied = json!({ "GlobalSecondaryIndexes": [{ "IndexName": "a" }], "StreamSpecification": {}, "PointInTimeRecoverySpecification": {} });
     let counts = [false, true].map(|is_final| {
         walk(own, applied.clone(), &json!({}), is_final)
@@ -182,7 +190,7 @@ fn rubbish(rng: &mut impl RngExt, depth: u32) -> Value {
 #[test]
 fn the_steps_of_every_type_end_whatever_its_properties() {
     let mut rng = rand::rngs::StdRng::seed_from_u64(1);
-    for (own, names) in ResourceType::all_properties() {
+    for (own, names) in ResourceTypeDefinition::all_properties() {
         let names = Vec::from_iter(names);
         let mut updates = 0;
         for _ in 0..300 {
@@ -202,7 +210,9 @@ fn the_steps_of_every_type_end_whatever_its_properties() {
             }) else {
                 continue;
             };
-            let created = own.creation(&ResourceIdentity::default(), &old).applied;
+            let created = own
+                .creation(&StackResourceIdentifiers::default(), &old)
+                .applied;
             updates += usize::from(
                 walk(own, created, &old, true)
                     .and_then(|(_, applied)| walk(own, applied, &new, true))

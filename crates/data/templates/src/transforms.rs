@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use crate::error::{Result, bail};
 use crate::evaluate::{ExpressionEvaluator, ExpressionInputs};
+use crate::json_values::{children_mut, fields, items, merge, set, take, text, weight};
 use crate::parse::WEIGHT_MAX;
-use crate::value::{children_mut, fields, items, merge, set, take, text, weight};
 
 /// Whether some resources need SAM's translator.
 #[must_use]

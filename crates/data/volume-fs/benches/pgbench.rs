@@ -14,7 +14,7 @@ use std::time::Instant;
 
 use engine::{TestPostgres, USER, init, is_installed, run};
 use mounting::{TestMount, can_mount};
-use quorate_volume_fs::testing::MemoryPages;
+use quorate_volume_fs::testing::InMemoryVolume;
 
 const SETTINGS: [&str; 4] = [
     "full_page_writes=off",
@@ -58,7 +58,7 @@ fn main() {
         .tempdir_in("/dev/shm")
         .unwrap();
     fs::set_permissions(tmpfs.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let place = TestMount::new(MemoryPages::without_history(8192, 1 << 20));
+    let place = TestMount::new(InMemoryVolume::without_history(8192, 1 << 20));
     fs::set_permissions(place.folder(), fs::Permissions::from_mode(0o755)).unwrap();
     measure("memory", &tmpfs.path().join("data"), tmpfs.path());
     measure("mount", &place.path().join("data"), place.folder());

@@ -2,12 +2,12 @@
 
 use quorate_volume::protocol::Lsn;
 
-use crate::allocate::PageRun;
 use crate::error::FsError;
 use crate::extents::Extent;
 use crate::inode::ORPHAN_MODE;
 use crate::metadata::{FsMetadata, SPARE_PAGES};
 use crate::metadata_heap::{MetadataRowId, MetadataRowTag, frame};
+use crate::page_allocator::PageRun;
 use crate::row_formats::{ExtentRow, InodeRow};
 use crate::write_batch::AtomicWriteBatch;
 

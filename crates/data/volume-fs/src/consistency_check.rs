@@ -5,7 +5,7 @@ use quorate_volume::protocol::PageId;
 use crate::error::FsError;
 use crate::filesystem::FileSystem;
 use crate::inode::{Inode, ROOT};
-use crate::load;
+use crate::load_metadata;
 use crate::metadata::FsMetadata;
 use crate::write_batch::zeros;
 
@@ -25,7 +25,7 @@ impl FileSystem {
         }
         let pages = self.shared.pages.as_ref();
         let gone = || FsError::Corrupt("the superblock is gone".to_owned());
-        let stored = load::load(pages)?.ok_or_else(gone)?;
+        let stored = load_metadata::load(pages)?.ok_or_else(gone)?;
         compare(&state, &stored)?;
         check_reachable(&stored)?;
         for run in stored.space.free_runs() {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::allocate::PageRun;
 use crate::metadata_heap::MetadataRowId;
+use crate::page_allocator::PageRun;
 
 /// Consecutive blocks stored in consecutive pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,12 +24,12 @@ impl Extent {
 
 /// A file's extents by their first block. They do not overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Extents {
+pub(crate) struct FileExtentMap {
     map: BTreeMap<u64, Extent>,
     pages: u64,
 }
 
-impl Extents {
+impl FileExtentMap {
     /// How many pages the file has.
     pub(crate) fn pages(&self) -> u64 {
         self.pages
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn blocks_holes_and_overlaps_are_found() {
-        let mut extents = Extents::default();
+        let mut extents = FileExtentMap::default();
         extents.set(2, extent(100, 3));
         extents.set(5, extent(50, 1));
         extents.set(9, extent(60, 4));

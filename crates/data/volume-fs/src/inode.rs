@@ -5,10 +5,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate_volume::protocol::Lsn;
 
-use crate::extents::Extents;
+use crate::extents::FileExtentMap;
 use crate::metadata_heap::MetadataRowId;
 use crate::row_formats::{INODE_BYTES, InodeRow};
-use crate::write_batch::EntryName;
+use crate::write_batch::DirEntryName;
 
 /// The root folder's number.
 pub(crate) const ROOT: u64 = 1;
@@ -62,9 +62,9 @@ pub(crate) struct Inode {
     /// The location of the inode's row in the file system's metadata pages. The next field is the row's stored content.
     pub(crate) row: MetadataRowId,
     pub(crate) stored: [u8; INODE_BYTES],
-    pub(crate) extents: Extents,
+    pub(crate) extents: FileExtentMap,
     /// The folder's entries; none for other inodes.
-    pub(crate) folder: Option<Folder>,
+    pub(crate) folder: Option<FolderContents>,
     /// The number of directory entries that refer to this inode.
     pub(crate) links: u32,
     /// The kernel's lookup count.
@@ -76,11 +76,11 @@ pub(crate) struct Inode {
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Folder {
+pub(crate) struct FolderContents {
     pub(crate) parent: u64,
-    pub(crate) entries: BTreeMap<EntryName, FolderEntry>,
+    pub(crate) entries: BTreeMap<DirEntryName, FolderEntry>,
     /// The folder's names by `readdir` cookie. A listing can resume after a cookie even if earlier entries were added or removed.
-    pub(crate) order: BTreeMap<u64, EntryName>,
+    pub(crate) order: BTreeMap<u64, DirEntryName>,
     /// How many of the entries are folders.
     pub(crate) folders: u32,
 }
@@ -98,8 +98,8 @@ impl Inode {
             attributes,
             row,
             stored: attributes.encode(),
-            extents: Extents::default(),
-            folder: is_folder(attributes.mode).then(Folder::default),
+            extents: FileExtentMap::default(),
+            folder: is_folder(attributes.mode).then(FolderContents::default),
             links: 0,
             lookups: 0,
             last: Lsn(0),

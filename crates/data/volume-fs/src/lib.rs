@@ -13,7 +13,6 @@
 //!
 //! Must not know replication rules.
 
-mod allocate;
 mod block_mapping;
 mod consistency_check;
 mod error;
@@ -21,12 +20,13 @@ mod extents;
 mod filesystem;
 pub mod fuse;
 mod inode;
-mod load;
+mod load_metadata;
 mod metadata;
 mod metadata_heap;
 mod overlay;
 mod overlay_pages;
-mod page_map;
+mod page_allocator;
+mod page_range_map;
 mod preallocation;
 mod reader;
 mod row_formats;
@@ -37,10 +37,10 @@ mod write_batch;
 
 pub use error::FsError;
 pub use filesystem::{
-    FallocateMode, FileOwner, FileSystem, FsUsageStats, ListedDirEntry, RenameMode, SeekTarget,
-    SetAttributes,
+    AttributeChanges, FallocateMode, FileOwner, FileSystem, FsUsageStats, ListedDirEntry,
+    RenameMode, SeekTarget,
 };
 pub use inode::{FileAttributes, Ino};
-pub use overlay::Overlay;
+pub use overlay::CopyOnWriteOverlay;
 pub use overlay_pages::OverlayWriteSequence;
-pub use reader::{FileSharingRules, ReaderFileSystem, SharedFileKind, SnapshotSwitchError};
+pub use reader::{FileRedundancyRule, FileSharingRules, ReaderFileSystem, SnapshotSwitchError};

@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, HashMap};
 use quorate_volume::PageIoError;
 use quorate_volume::protocol::Lsn;
 
-use crate::allocate::{PageAllocator, PageRun};
 use crate::error::FsError;
 use crate::inode::{FolderEntry, Inode};
-use crate::metadata_heap::{MetadataHeap, MetadataRowId, MetadataRowTag, frame, slots_of};
-use crate::row_formats::{EntryRow, INODE_BYTES, InodeRow};
+use crate::metadata_heap::{MetadataRowId, MetadataRowTag, MetadataSlotAllocator, frame, slots_of};
+use crate::page_allocator::{PageAllocator, PageRun};
+use crate::row_formats::{DirEntryRow, INODE_BYTES, InodeRow};
 use crate::split_writes::PendingSplitWrites;
 use crate::superblock;
-use crate::write_batch::{AtomicWriteBatch, EntryName};
+use crate::write_batch::{AtomicWriteBatch, DirEntryName};
 
 /// How many pages the metadata heap grows by at least and at most.
 const GROWTH_MIN: u64 = 8;
@@ -27,7 +27,7 @@ pub(crate) const SPARE_PAGES: u64 = 16;
 pub(crate) struct FsMetadata {
     pub(crate) page_bytes: u64,
     pub(crate) inodes: HashMap<u64, Inode>,
-    pub(crate) rows: MetadataHeap,
+    pub(crate) rows: MetadataSlotAllocator,
     /// The page ranges that hold the file system's metadata.
     pub(crate) runs: Vec<PageRun>,
     pub(crate) space: PageAllocator,
@@ -191,7 +191,7 @@ impl FsMetadata {
         name: &[u8],
         ino: u64,
     ) -> Result<(), FsError> {
-        let record = EntryRow { parent, ino, name };
+        let record = DirEntryRow { parent, ino, name };
         let row = self.new_row(unit, MetadataRowTag::Entry, &record.encode())?;
         self.link_entry(parent, name, ino, row)?;
         unit.touch(parent);
@@ -219,7 +219,7 @@ impl FsMetadata {
         let folder = self.inode_mut(parent)?.folder.as_mut();
         let folder = folder.ok_or(FsError::NotFolder)?;
         folder.folders += folders;
-        let name = EntryName::from(name);
+        let name = DirEntryName::from(name);
         let entry = FolderEntry { ino, row, cookie };
         folder.order.insert(cookie, name.clone());
         match folder.entries.insert(name, entry) {
@@ -248,7 +248,7 @@ impl FsMetadata {
         let entry = folder.entries.remove(name).expect("the name is there");
         folder.order.remove(&entry.cookie);
         folder.folders -= folders;
-        self.free_row(unit, entry.row, EntryRow::payload_bytes(name));
+        self.free_row(unit, entry.row, DirEntryRow::payload_bytes(name));
         self.inodes
             .get_mut(&ino)
             .expect("a name's inode is known")
@@ -274,7 +274,7 @@ impl FsMetadata {
         let framed = |ino| {
             frame(
                 MetadataRowTag::Entry,
-                &EntryRow { parent, ino, name }.encode(),
+                &DirEntryRow { parent, ino, name }.encode(),
             )
         };
         unit.row_changed(old.row, &framed(old.ino), &framed(ino));

@@ -89,15 +89,15 @@ impl MetadataPageSlots {
 
 /// Tracks the free slots of the metadata heap.
 #[derive(Debug)]
-pub(crate) struct MetadataHeap {
+pub(crate) struct MetadataSlotAllocator {
     slots_per_page: usize,
     pages: BTreeMap<u64, MetadataPageSlots>,
     roomy: BTreeSet<u64>,
 }
 
-impl MetadataHeap {
-    pub(crate) fn new(page_bytes: usize) -> MetadataHeap {
-        MetadataHeap {
+impl MetadataSlotAllocator {
+    pub(crate) fn new(page_bytes: usize) -> MetadataSlotAllocator {
+        MetadataSlotAllocator {
             slots_per_page: page_bytes / SLOT_BYTES,
             pages: BTreeMap::new(),
             roomy: BTreeSet::new(),
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn rows_are_found_again_and_freed_slots_are_used_again() {
-        let mut rows = MetadataHeap::new(4096);
+        let mut rows = MetadataSlotAllocator::new(4096);
         rows.add_page(7);
         let long = frame(MetadataRowTag::Entry, &[9; 100]);
         let short = frame(MetadataRowTag::Extent, &[1; 28]);
@@ -213,7 +213,7 @@ mod tests {
             ids.push(id);
         }
         let mut seen = Vec::new();
-        let mut loaded = MetadataHeap::new(4096);
+        let mut loaded = MetadataSlotAllocator::new(4096);
         loaded
             .load_page(7, &page, |id, tag, payload| {
                 seen.push((id, tag, payload.to_vec()));
@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn a_full_page_yields_nothing() {
-        let mut rows = MetadataHeap::new(4096);
+        let mut rows = MetadataSlotAllocator::new(4096);
         rows.add_page(1);
         for _ in 0..64 {
             rows.take(2).unwrap();
@@ -243,7 +243,7 @@ mod tests {
     fn bytes_that_are_no_rows_are_an_error() {
         let mut page = vec![0; 4096];
         page[32] = 77;
-        let loaded = MetadataHeap::new(4096).load_page(1, &page, |_, _, _| Ok(()));
+        let loaded = MetadataSlotAllocator::new(4096).load_page(1, &page, |_, _, _| Ok(()));
         assert!(matches!(loaded, Err(FsError::Corrupt(_))));
     }
 }

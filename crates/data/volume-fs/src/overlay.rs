@@ -1,6 +1,6 @@
 //! A copy-on-write overlay: a reader's local writes, above a read-only snapshot (view) of the volume.
 //!
-//! A page comes from the reader's local writes, or else from the first base layer that maps it, or else is zeros. `follower`
+//! A page comes from the reader's local writes, or else from the first base layer that maps it, or else is zeros. `reader`
 //! changes the base layers. After the reader's promotion, the only base is the volume. Writes then go through to it, and the
 //! local pages are those that it still lacks.
 
@@ -14,16 +14,16 @@ use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{Lsn, PageId};
 use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
 
-use crate::allocate::PageRun;
 use crate::overlay_pages::OverlayPages;
-use crate::page_map::PageMap;
+use crate::page_allocator::PageRun;
+use crate::page_range_map::PageRangeMap;
 use crate::write_batch::{AtomicWriteBatch, zeros};
 
 /// The number of a promoted reader instance's locally written pages that are written back to the volume in one batch.
 const DRAINED_PAGES: usize = 32;
 
 /// A copy-on-write layer over read-only base pages. Changed pages are stored in a local file.
-pub struct Overlay {
+pub struct CopyOnWriteOverlay {
     page_bytes: usize,
     pages_max: u64,
     bytes_used: Arc<AtomicU64>,
@@ -39,7 +39,7 @@ pub(crate) struct OverlayLayers {
 
 pub(crate) struct OverlayBaseLayer {
     pub(crate) pages: Arc<dyn PageDevice>,
-    pub(crate) map: PageMap,
+    pub(crate) map: PageRangeMap,
 }
 
 /// The location of the engine's checkpoint pointer. These bytes must not change until all of the reader's local pages are in the
@@ -52,7 +52,7 @@ pub(crate) struct CheckpointPointerLocation {
 impl OverlayBaseLayer {
     /// Wraps read-only pages as an overlay's base layer, with an identity mapping of page numbers.
     pub(crate) fn whole(pages: Arc<dyn PageDevice>) -> OverlayBaseLayer {
-        let map = PageMap::from_iter([(
+        let map = PageRangeMap::from_iter([(
             0,
             PageRun {
                 start: 0,
@@ -63,15 +63,15 @@ impl OverlayBaseLayer {
     }
 }
 
-impl Overlay {
+impl CopyOnWriteOverlay {
     /// Creates an empty copy-on-write overlay over `base`. Its file at `path` is created or truncated, and grows as pages are
     /// changed.
     ///
     /// # Errors
     /// When the file cannot be created.
-    pub fn new(base: Arc<dyn PageDevice>, path: &Path) -> io::Result<Overlay> {
+    pub fn new(base: Arc<dyn PageDevice>, path: &Path) -> io::Result<CopyOnWriteOverlay> {
         let own = OverlayPages::create(path, base.page_bytes())?;
-        Ok(Overlay {
+        Ok(CopyOnWriteOverlay {
             bytes_used: own.bytes_used.clone(),
             page_bytes: base.page_bytes(),
             pages_max: base.pages_max(),
@@ -211,7 +211,7 @@ impl OverlayLayers {
     }
 }
 
-impl PageDevice for Overlay {
+impl PageDevice for CopyOnWriteOverlay {
     fn page_bytes(&self) -> usize {
         self.page_bytes
     }
@@ -280,7 +280,7 @@ impl PageDevice for Overlay {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::MemoryPages;
+    use crate::testing::InMemoryVolume;
 
     fn bytes(page: u64, offset: usize, data: &'static [u8]) -> PageWrite {
         PageWrite {
@@ -294,11 +294,12 @@ mod tests {
 
     #[test]
     fn changes_lie_over_the_base_and_leave_it_alone() {
-        let base = Arc::new(MemoryPages::new(4096, 100));
+        let base = Arc::new(InMemoryVolume::new(4096, 100));
         let first = vec![bytes(1, 0, b"base"), bytes(2, 0, b"base")];
         base.write(first, ConsistencyPointFlag::Consistent).unwrap();
         let folder = tempfile::tempdir().unwrap();
-        let overlay = Overlay::new(base.clone(), &folder.path().join("overlay")).unwrap();
+        let overlay =
+            CopyOnWriteOverlay::new(base.clone(), &folder.path().join("overlay")).unwrap();
         overlay
             .write(
                 vec![bytes(1, 2, b"XX"), bytes(9, 4000, b"far")],

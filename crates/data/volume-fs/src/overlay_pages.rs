@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::{Bytes, BytesMut};
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
-use quorate_cipher::ScratchPages;
+use quorate_cipher::EncryptedPageSlots;
 use quorate_volume::PageIoError;
 
 /// The number of recently written pages buffered in memory. The end of a log is written and read many times, and so is encrypted
@@ -29,7 +29,7 @@ pub(crate) struct OverlayPage {
 }
 
 pub(crate) struct OverlayPages {
-    file: ScratchPages,
+    file: EncryptedPageSlots,
     /// Buffered pages not yet written to the local file, by their slot in it, least recently written first.
     recent: VecDeque<(u64, Vec<u8>)>,
     page_bytes: usize,
@@ -44,7 +44,7 @@ pub(crate) struct OverlayPages {
 impl OverlayPages {
     pub(crate) fn create(path: &Path, page_bytes: usize) -> io::Result<OverlayPages> {
         Ok(OverlayPages {
-            file: ScratchPages::new(
+            file: EncryptedPageSlots::new(
                 File::options()
                     .read(true)
                     .write(true)

@@ -33,7 +33,7 @@ mod tests {
     use std::time::Instant;
 
     use super::*;
-    use crate::testing::MemoryPages;
+    use crate::testing::InMemoryVolume;
     use crate::{FallocateMode, FileOwner, FileSystem, Ino};
 
     const PAGE_BYTES: u64 = 8_192;
@@ -61,7 +61,10 @@ mod tests {
     #[test]
     fn tables_that_grow_side_by_side_take_few_extents() {
         let gib: u64 = std::env::var("GIB").map_or(2_048, |gib| gib.parse().unwrap());
-        let pages = Arc::new(MemoryPages::without_history(PAGE_BYTES as usize, 1 << 35));
+        let pages = Arc::new(InMemoryVolume::without_history(
+            PAGE_BYTES as usize,
+            1 << 35,
+        ));
         let files = FileSystem::open_or_format(pages.clone()).unwrap();
         for round in 0..gib / SIDE_BY_SIDE {
             let make = |table| {

@@ -84,14 +84,14 @@ impl ExtentRow {
 
 /// A stored directory entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct EntryRow<'a> {
+pub(crate) struct DirEntryRow<'a> {
     pub(crate) parent: u64,
     pub(crate) ino: u64,
     /// The directory entry's name, of 1 to 255 bytes.
     pub(crate) name: &'a [u8],
 }
 
-impl<'a> EntryRow<'a> {
+impl<'a> DirEntryRow<'a> {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(17 + self.name.len());
         bytes.extend_from_slice(&self.parent.to_le_bytes());
@@ -105,12 +105,12 @@ impl<'a> EntryRow<'a> {
         17 + name.len()
     }
 
-    pub(crate) fn decode(bytes: &'a [u8]) -> Result<EntryRow<'a>, FsError> {
+    pub(crate) fn decode(bytes: &'a [u8]) -> Result<DirEntryRow<'a>, FsError> {
         let mut fields = RowFieldCursor(bytes);
         let parent = fields.u64()?;
         let ino = fields.u64()?;
         let len = usize::from(fields.take(1)?[0]);
-        Ok(EntryRow {
+        Ok(DirEntryRow {
             parent,
             ino,
             name: fields.take(len)?,
@@ -164,12 +164,12 @@ mod tests {
             pages: 8,
         };
         assert_eq!(ExtentRow::decode(&extent.encode()), Ok(extent));
-        let entry = EntryRow {
+        let entry = DirEntryRow {
             parent: 1,
             ino: 5,
             name: b"16384_fsm",
         };
-        assert_eq!(EntryRow::decode(&entry.encode()), Ok(entry));
-        assert!(EntryRow::decode(&entry.encode()[..20]).is_err());
+        assert_eq!(DirEntryRow::decode(&entry.encode()), Ok(entry));
+        assert!(DirEntryRow::decode(&entry.encode()[..20]).is_err());
     }
 }

@@ -8,8 +8,8 @@
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::allocate::PageRun;
 use crate::error::FsError;
+use crate::page_allocator::PageRun;
 use crate::write_batch::AtomicWriteBatch;
 
 const MAGIC: &[u8; 8] = b"QUORATEF";

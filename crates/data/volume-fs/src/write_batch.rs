@@ -103,4 +103,4 @@ impl AtomicWriteBatch {
 }
 
 /// A directory entry's file name. It is reference-counted, because several maps hold it.
-pub(crate) type EntryName = Arc<[u8]>;
+pub(crate) type DirEntryName = Arc<[u8]>;

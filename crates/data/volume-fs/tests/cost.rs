@@ -6,19 +6,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_volume::{ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent};
-use quorate_volume_fs::testing::MemoryPages;
+use quorate_volume_fs::testing::InMemoryVolume;
 use quorate_volume_fs::{FallocateMode, FileOwner, FileSystem, Ino, RenameMode};
 
 const OWNER: FileOwner = FileOwner { uid: 0, gid: 0 };
 
 struct WriteCostFixture {
-    pages: Arc<MemoryPages>,
+    pages: Arc<InMemoryVolume>,
     fs: FileSystem,
 }
 
 impl WriteCostFixture {
     fn new() -> WriteCostFixture {
-        let pages = Arc::new(MemoryPages::new(8192, 100_000));
+        let pages = Arc::new(InMemoryVolume::new(8192, 100_000));
         let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn PageDevice>).unwrap();
         WriteCostFixture { pages, fs }
     }

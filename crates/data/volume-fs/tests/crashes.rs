@@ -11,9 +11,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::{FileSystemModel, ModelInode, ModelInodeId, ROOT};
 use quorate_volume::PageDevice;
-use quorate_volume_fs::testing::MemoryPages;
+use quorate_volume_fs::testing::InMemoryVolume;
 use quorate_volume_fs::{
-    FallocateMode, FileOwner, FileSystem, FsError, Ino, RenameMode, SetAttributes,
+    AttributeChanges, FallocateMode, FileOwner, FileSystem, FsError, Ino, RenameMode,
 };
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -27,7 +27,7 @@ const SIZE_MAX: u64 = 3_000_000;
 
 struct CrashTestState {
     random: ChaCha8Rng,
-    pages: Arc<MemoryPages>,
+    pages: Arc<InMemoryVolume>,
     fs: FileSystem,
     model: FileSystemModel,
     /// The inodes that the test keeps referenced, as the kernel does for open files.
@@ -37,7 +37,7 @@ struct CrashTestState {
 }
 
 impl CrashTestState {
-    fn new(seed: u64, pages: MemoryPages, model: FileSystemModel) -> CrashTestState {
+    fn new(seed: u64, pages: InMemoryVolume, model: FileSystemModel) -> CrashTestState {
         let pages = Arc::new(pages);
         let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn PageDevice>).unwrap();
         CrashTestState {
@@ -225,9 +225,9 @@ impl CrashTestState {
             1 => self.random.random_range(0..50_000),
             _ => self.random.random_range(0..SIZE_MAX),
         };
-        let set = SetAttributes {
+        let set = AttributeChanges {
             size: Some(size),
-            ..SetAttributes::default()
+            ..AttributeChanges::default()
         };
         self.fs.set_attributes(Ino(id), set).unwrap();
         self.model
@@ -321,9 +321,9 @@ impl CrashTestState {
                 self.fs.write(Ino(id), 5_000, &data, None).map(|()| true)
             }
             (1, Some(id)) => {
-                let set = SetAttributes {
+                let set = AttributeChanges {
                     size: Some(1),
-                    ..SetAttributes::default()
+                    ..AttributeChanges::default()
                 };
                 self.fs.set_attributes(Ino(id), set).map(|_| true)
             }
@@ -337,7 +337,7 @@ impl CrashTestState {
 
     /// Simulates a crash at a random point. Returns the volume's surviving pages, and the model that the recovered file system must
     /// match.
-    fn crash(&mut self) -> (MemoryPages, FileSystemModel) {
+    fn crash(&mut self) -> (InMemoryVolume, FileSystemModel) {
         let points = self.pages.crash_points(self.pages.synced());
         // Before the first write batch there is no file system.
         let points: Vec<usize> = points.into_iter().filter(|at| *at > 0).collect();
@@ -351,7 +351,7 @@ impl CrashTestState {
 
 fn run(seed: u64) {
     println!("seed {seed}");
-    let pages = MemoryPages::new(4096, 20_000);
+    let pages = InMemoryVolume::new(4096, 20_000);
     let mut world = CrashTestState::new(seed, pages, FileSystemModel::new());
     for incarnation in 0..INCARNATIONS as u64 {
         for _ in 0..OPERATIONS {

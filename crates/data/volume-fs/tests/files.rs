@@ -13,8 +13,8 @@ use std::sync::Arc;
 use mounting::{TestMount, can_mount, open_as_owner, unmount_when_idle};
 use nix::fcntl::{FallocateFlags, RenameFlags, fallocate, renameat2};
 use quorate_volume_fs::fuse::{MountError, MountOptions, mount};
-use quorate_volume_fs::testing::MemoryPages;
-use quorate_volume_fs::{FileSystem, Overlay};
+use quorate_volume_fs::testing::InMemoryVolume;
+use quorate_volume_fs::{CopyOnWriteOverlay, FileSystem};
 
 #[test]
 fn what_is_written_is_read_also_after_a_new_mount() {
@@ -333,7 +333,7 @@ fn a_full_volume_refuses_and_goes_on() {
     if !can_mount() {
         return;
     }
-    let place = TestMount::new(quorate_volume_fs::testing::MemoryPages::new(4096, 200));
+    let place = TestMount::new(quorate_volume_fs::testing::InMemoryVolume::new(4096, 200));
     let path = place.path().join("file");
     let full = fs::write(&path, vec![1; 4096 * 300]).unwrap_err();
     assert_eq!(full.raw_os_error(), Some(nix::errno::Errno::ENOSPC as i32));
@@ -403,7 +403,7 @@ fn a_reader_changes_its_overlay_and_not_the_volume() {
     let mnt = folder.path().join("mnt");
     fs::create_dir(&mnt).unwrap();
     let view = Arc::new(place.pages.after(place.pages.units()));
-    let overlay = Arc::new(Overlay::new(view.clone(), &local).unwrap());
+    let overlay = Arc::new(CopyOnWriteOverlay::new(view.clone(), &local).unwrap());
     let reader = Arc::new(FileSystem::open(overlay.clone()).unwrap());
     let mut reader = mount(reader, &mnt, &MountOptions::default()).unwrap();
     let file = File::options().write(true).open(mnt.join("file")).unwrap();
@@ -433,7 +433,7 @@ fn what_is_in_use_is_not_unmounted() {
         .prefix("quorate-test-volume-fs-")
         .tempdir()
         .unwrap();
-    let file_system = open_as_owner(Arc::new(MemoryPages::new(4096, 1_000)));
+    let file_system = open_as_owner(Arc::new(InMemoryVolume::new(4096, 1_000)));
     let mut mounted = mount(file_system, folder.path(), &MountOptions::default()).unwrap();
     let file = File::create(folder.path().join("file")).unwrap();
     let busy = mounted.unmount();

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_volume::{PageDevice, PageIoError};
-use quorate_volume_fs::testing::MemoryPages;
+use quorate_volume_fs::testing::InMemoryVolume;
 use quorate_volume_fs::{
-    FileOwner, FileSharingRules, FileSystem, Ino, Overlay, ReaderFileSystem, SetAttributes,
-    SharedFileKind, SnapshotSwitchError,
+    AttributeChanges, CopyOnWriteOverlay, FileOwner, FileRedundancyRule, FileSharingRules,
+    FileSystem, Ino, ReaderFileSystem, SnapshotSwitchError,
 };
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -18,9 +18,9 @@ use rand_chacha::ChaCha8Rng;
 const PAGE: usize = 4096;
 const SHARING: FileSharingRules = FileSharingRules {
     kind_of: |path| match path {
-        "log" | "log2" => Some(SharedFileKind::Log),
-        "table" | "index" => Some(SharedFileKind::Versioned),
-        "map" => Some(SharedFileKind::Plain),
+        "log" | "log2" => Some(FileRedundancyRule::Log),
+        "table" | "index" => Some(FileRedundancyRule::Versioned),
+        "map" => Some(FileRedundancyRule::Plain),
         _ => None,
     },
     version_of: |page| Some(u64::from(page[0])).filter(|version| *version > 0),
@@ -29,22 +29,22 @@ const SHARING: FileSharingRules = FileSharingRules {
 };
 
 struct WriterReaderPair {
-    volume: Arc<MemoryPages>,
+    volume: Arc<InMemoryVolume>,
     writer: FileSystem,
-    overlay: Arc<Overlay>,
+    overlay: Arc<CopyOnWriteOverlay>,
     reader: ReaderFileSystem,
 }
 
 impl WriterReaderPair {
     fn new() -> WriterReaderPair {
-        let volume = Arc::new(MemoryPages::new(PAGE, 100_000));
+        let volume = Arc::new(InMemoryVolume::new(PAGE, 100_000));
         let writer = FileSystem::open_or_format(volume.clone()).unwrap();
         for name in ["control", "log", "table", "private"] {
             put(&writer, name, 0, 1);
         }
         let view = volume.after(volume.units());
         let file = tempfile::NamedTempFile::new().unwrap();
-        let overlay = Arc::new(Overlay::new(Arc::new(view), file.path()).unwrap());
+        let overlay = Arc::new(CopyOnWriteOverlay::new(Arc::new(view), file.path()).unwrap());
         let reader = ReaderFileSystem::open(overlay.clone(), SHARING).unwrap();
         WriterReaderPair {
             volume,
@@ -130,9 +130,9 @@ fn change_both(pair: &WriterReaderPair, rng: &mut ChaCha8Rng) {
         let version = rng.random_range(0..5);
         for files in [&pair.writer, pair.reader.files()] {
             let ino = file(files, name);
-            let size = SetAttributes {
+            let size = AttributeChanges {
                 size: Some((block * PAGE) as u64),
-                ..SetAttributes::default()
+                ..AttributeChanges::default()
             };
             match what {
                 0 => files.unlink(Ino::ROOT, name.as_bytes()).unwrap(),

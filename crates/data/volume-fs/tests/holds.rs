@@ -12,14 +12,14 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use mounting::{TestMount, can_mount};
 use quorate_volume::{ConsistencyPointFlag, PageDevice};
-use quorate_volume_fs::testing::MemoryPages;
+use quorate_volume_fs::testing::InMemoryVolume;
 use quorate_volume_fs::{FileOwner, FileSystem, Ino};
 
 const PAGE: u64 = 8192;
 const OWNER: FileOwner = FileOwner { uid: 0, gid: 0 };
 
 struct SplitWriteFixture {
-    pages: Arc<MemoryPages>,
+    pages: Arc<InMemoryVolume>,
     fs: Arc<FileSystem>,
     file: Ino,
     other: Ino,
@@ -27,7 +27,7 @@ struct SplitWriteFixture {
 }
 
 fn world() -> SplitWriteFixture {
-    let pages = Arc::new(MemoryPages::new(8192, 10_000));
+    let pages = Arc::new(InMemoryVolume::new(8192, 10_000));
     let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn PageDevice>).unwrap();
     let make = |name: &[u8]| fs.make(Ino::ROOT, name, 0o100_600, 0, OWNER).unwrap().ino;
     let file = make(b"file");

@@ -15,7 +15,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use mounting::{TestMount, can_mount};
-use quorate_volume_fs::testing::MemoryPages;
+use quorate_volume_fs::testing::InMemoryVolume;
 use rand::RngExt;
 
 /// `nobody`: neither MySQL nor MariaDB will run as root.
@@ -279,7 +279,7 @@ fn it_recovers_from_crashes_without_a_second_copy_of_pages() {
 
 fn crash_under_load(program: MysqlProgram) {
     let seconds = number("QUORATE_VOLUME_FS_SECONDS", 2);
-    let mut place = TestMount::new(MemoryPages::new(PAGE_BYTES, 1 << 20));
+    let mut place = TestMount::new(InMemoryVolume::new(PAGE_BYTES, 1 << 20));
     install(program, &place);
     let engine = TestMysqlServer::start(program, &place);
     engine.sql(SCHEMA);
@@ -332,7 +332,7 @@ fn a_commit_survives_a_crash_right_after_it() {
 }
 
 fn crash_after_commits(program: MysqlProgram) {
-    let mut place = TestMount::new(MemoryPages::new(PAGE_BYTES, 1 << 20));
+    let mut place = TestMount::new(InMemoryVolume::new(PAGE_BYTES, 1 << 20));
     install(program, &place);
     let engine = TestMysqlServer::start(program, &place);
     engine.sql("create table kept (n int primary key)");

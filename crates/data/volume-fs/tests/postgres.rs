@@ -14,7 +14,7 @@ use std::path::PathBuf;
 
 use engine::{TestPostgres, USER, init, is_installed, run};
 use mounting::{TestMount, can_mount};
-use quorate_volume_fs::testing::MemoryPages;
+use quorate_volume_fs::testing::InMemoryVolume;
 use rand::RngExt;
 
 fn number(name: &str, otherwise: u64) -> u64 {
@@ -51,7 +51,7 @@ fn check(engine: &TestPostgres) {
 /// Repeatedly runs pgbench for a while, and then simulates a crash at a random point of the volume's log.
 fn crashes(page_bytes: usize, settings: &[&str]) {
     let seconds = number("QUORATE_VOLUME_FS_SECONDS", 2).to_string();
-    let mut place = TestMount::new(MemoryPages::new(page_bytes, 1 << 20));
+    let mut place = TestMount::new(InMemoryVolume::new(page_bytes, 1 << 20));
     let data = data_folder(&place);
     init(&data);
     let engine = TestPostgres::start(&data, place.folder(), settings);

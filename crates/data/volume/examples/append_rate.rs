@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use quorate_volume::protocol::{
-    ChangedByteRange, GroupIndex, Lsn, PageChange, PageId, RecordHeader, RedoRecord, SegmentId,
-    VolumeEpoch, VolumeId,
+    ChangedByteRange, GroupIndex, Lsn, PageChange, PageId, RecordLogPosition, RedoRecord,
+    SegmentId, VolumeEpoch, VolumeId,
 };
 use quorate_volume::store::{SegmentStore, SegmentStoreOptions, StoreLogEntry};
 
@@ -45,12 +45,12 @@ async fn append_and_wait(
     store: SegmentStore,
     segment: SegmentId,
     begin: Instant,
-) -> Result<u64, quorate_volume::store::StoreError> {
+) -> Result<u64, quorate_volume::store::SegmentStoreError> {
     let bytes = Bytes::from(vec![7; RECORD_BYTES]);
     let mut lsn = 0;
     while begin.elapsed().as_secs() < SECONDS {
         lsn += 1;
-        let header = RecordHeader {
+        let header = RecordLogPosition {
             lsn: Lsn(lsn),
             previous: Lsn(lsn - 1),
             epoch: VolumeEpoch(1),

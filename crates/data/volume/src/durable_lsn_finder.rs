@@ -8,10 +8,10 @@ use tokio::task::JoinSet;
 
 use quorate_region::transport::RpcClient;
 
-use crate::layout::{SegmentLocation, VolumeLayout};
+use crate::layout::{SegmentNodeAddress, VolumeLayout};
 use crate::protocol::{GroupIndex, Lsn, READ_QUORUM, SegmentId};
 use crate::segment_rpc::{
-    HOLD, LastRecordRequest, PinLsnRequest, RetentionScope, STATUS, SegmentStatus, TAIL,
+    HOLD, LastRecordRequest, LsnPinScope, PinLsnRequest, STATUS, SegmentStatus, TAIL,
 };
 
 /// Longest wait for one segment's answer.
@@ -125,7 +125,7 @@ impl DurableLsnFinder {
     async fn tail(
         &self,
         group: GroupIndex,
-        places: impl Iterator<Item = (&u32, &SegmentLocation)>,
+        places: impl Iterator<Item = (&u32, &SegmentNodeAddress)>,
         lsn: Lsn,
     ) -> Option<Lsn> {
         for (copy, place) in places {
@@ -146,20 +146,19 @@ impl DurableLsnFinder {
 
     /// Asks every node of the volume to retain the page versions as of the LSN `at`, or to release them if it is none. Waits only
     /// for the nodes in `answering`, so the others may not retain them.
-    pub(crate) async fn hold(&self, at: Option<Lsn>, answering: &BTreeSet<SegmentLocation>) {
-        self.hold_and_keep(at, RetentionScope::Pages, answering)
-            .await;
+    pub(crate) async fn hold(&self, at: Option<Lsn>, answering: &BTreeSet<SegmentNodeAddress>) {
+        self.hold_and_keep(at, LsnPinScope::Pages, answering).await;
     }
 
     /// As `hold`, which pins an LSN on every node, but with a choice of retaining pages or also records.
     pub(crate) async fn hold_and_keep(
         &self,
         at: Option<Lsn>,
-        keeps: RetentionScope,
-        answering: &BTreeSet<SegmentLocation>,
+        keeps: LsnPinScope,
+        answering: &BTreeSet<SegmentNodeAddress>,
     ) {
         let places = self.layout.groups.values().flat_map(|g| g.places.values());
-        let places: BTreeSet<SegmentLocation> = places.cloned().collect();
+        let places: BTreeSet<SegmentNodeAddress> = places.cloned().collect();
         let mut waited_for = JoinSet::new();
         for place in places {
             let caller = self.caller.clone();

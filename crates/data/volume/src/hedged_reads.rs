@@ -10,8 +10,8 @@ use tokio::time::Instant;
 use quorate_base::NodeId;
 use quorate_region::transport::RpcClient;
 
-use crate::layout::{SegmentLocation, VolumeLayout};
-use crate::pages::PageIoError;
+use crate::layout::{SegmentNodeAddress, VolumeLayout};
+use crate::page_device::PageIoError;
 use crate::protocol::{GroupIndex, GroupSizes, Lsn, PageId, SegmentId};
 use crate::segment_rpc::{PageReadRequest, PageReadResponse, READ};
 
@@ -31,7 +31,7 @@ pub(crate) const PAGES_MAX: usize = 256;
 
 /// The LSNs at which to read a protection group's pages.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct ReadPoint {
+pub(crate) struct PageReadLsns {
     /// The LSN as of which pages are read.
     pub(crate) at: Lsn,
     /// The LSN of the protection group's last record at or below `at`. Pages are requested as of this LSN, from any segment that
@@ -86,7 +86,7 @@ impl HedgedPageReader {
         &self,
         group: GroupIndex,
         pages: &[PageId],
-        mut point: impl FnMut() -> Result<ReadPoint, PageIoError>,
+        mut point: impl FnMut() -> Result<PageReadLsns, PageIoError>,
         can: impl Fn(u32) -> bool,
     ) -> Result<(Vec<Bytes>, Lsn), PageIoError> {
         let begun = Instant::now();
@@ -129,7 +129,7 @@ impl HedgedPageReader {
         &self,
         group: GroupIndex,
         can: &impl Fn(u32) -> bool,
-    ) -> Vec<(SegmentId, SegmentLocation)> {
+    ) -> Vec<(SegmentId, SegmentNodeAddress)> {
         let layout = self.layout.read().expect("no holder panics");
         let avoided = self.avoided.lock().expect("no holder panics");
         let Some(places) = layout.groups.get(&group).map(|group| &group.places) else {
@@ -159,9 +159,9 @@ impl HedgedPageReader {
     async fn ask_in_turn(
         &self,
         group: GroupIndex,
-        copies: &[(SegmentId, SegmentLocation)],
+        copies: &[(SegmentId, SegmentNodeAddress)],
         pages: &[PageId],
-        point: ReadPoint,
+        point: PageReadLsns,
     ) -> Result<Vec<Bytes>, String> {
         let mut why = String::from("no segment has everything that was written");
         let patience = HEDGE_AFTER + HEDGE_PER_PAGE * pages.len().min(PAGES_MAX) as u32;
@@ -192,9 +192,9 @@ impl HedgedPageReader {
     fn ask(
         &self,
         segment: &SegmentId,
-        place: &SegmentLocation,
+        place: &SegmentNodeAddress,
         pages: &[PageId],
-        point: ReadPoint,
+        point: PageReadLsns,
     ) -> impl Future<Output = (u32, Result<Vec<Bytes>, String>)> + Send + 'static {
         let caller = self.caller.clone();
         let place = place.clone();

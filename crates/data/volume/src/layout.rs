@@ -37,12 +37,12 @@ pub struct GroupLayout {
     /// The copies that count towards the group's quorums.
     pub membership: GroupMembership,
     /// The node that holds each copy.
-    pub places: BTreeMap<u32, SegmentLocation>,
+    pub places: BTreeMap<u32, SegmentNodeAddress>,
 }
 
 /// A node that holds a segment, and its RPC address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct SegmentLocation {
+pub struct SegmentNodeAddress {
     /// The id of the node that holds the segment.
     pub node: NodeId,
     /// The node's address for internal RPCs.
@@ -76,7 +76,7 @@ impl VolumeLayout {
 
     /// The node and address of one copy of a protection group.
     #[must_use]
-    pub fn place(&self, group: GroupIndex, copy: u32) -> Option<&SegmentLocation> {
+    pub fn place(&self, group: GroupIndex, copy: u32) -> Option<&SegmentNodeAddress> {
         self.groups.get(&group)?.places.get(&copy)
     }
 }
@@ -84,8 +84,8 @@ impl VolumeLayout {
 impl GroupLayout {
     /// The protection group's copy numbers by node, so that one RPC can serve all copies on a node.
     #[must_use]
-    pub fn by_node(&self) -> BTreeMap<SegmentLocation, Vec<u32>> {
-        let mut nodes: BTreeMap<SegmentLocation, Vec<u32>> = BTreeMap::new();
+    pub fn by_node(&self) -> BTreeMap<SegmentNodeAddress, Vec<u32>> {
+        let mut nodes: BTreeMap<SegmentNodeAddress, Vec<u32>> = BTreeMap::new();
         for (copy, place) in &self.places {
             nodes.entry(place.clone()).or_default().push(*copy);
         }

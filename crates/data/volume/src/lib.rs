@@ -6,15 +6,15 @@
 //! Must not know PostgreSQL, MariaDB, or what a file is.
 
 mod durable_lsn_finder;
+mod durable_state_survey;
 mod hedged_reads;
 mod host;
 pub mod image;
 mod layout;
 mod page_cache;
+mod page_device;
 mod page_listing;
-mod pages;
 pub mod protocol;
-mod quorum_survey;
 mod read_ahead;
 mod read_view;
 pub mod redo;
@@ -22,9 +22,12 @@ mod segment_rpc;
 pub mod store;
 mod writer;
 
-pub use host::{CloneOrigin, SegmentHost, SegmentHostError, SegmentInit};
-pub use layout::{FORMAT_2, GroupLayout, SegmentLocation, VOLUME_FORMAT, VolumeLayout};
-pub use pages::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
-pub use read_view::VolumeView;
-pub use segment_rpc::{PageIdBatch, SegmentError, SegmentStatus};
-pub use writer::{GroupStatus, OpenError, OpenOptions, SegmentCopyStatus, Volume, VolumeStatus};
+pub use host::{CloneOrigin, SegmentHost, SegmentHostError, SegmentInitMode};
+pub use layout::{FORMAT_2, GroupLayout, SegmentNodeAddress, VOLUME_FORMAT, VolumeLayout};
+pub use page_device::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
+pub use read_view::VolumeReadView;
+pub use segment_rpc::{PageIdBatch, SegmentRpcError, SegmentStatus};
+pub use writer::{
+    SegmentCopyStatus, VolumeOpenError, VolumeOpenOptions, VolumeStatus, WritableVolume,
+    WriterGroupStatus,
+};

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::hedged_reads::{HedgedPageReader, ReadPoint};
-use crate::pages::PageIoError;
+use crate::hedged_reads::{HedgedPageReader, PageReadLsns};
+use crate::page_device::PageIoError;
 use crate::protocol::{GroupIndex, Lsn, PageId};
 use crate::segment_rpc::{
     ChangedPagesResponse, LIST, LIST_CHANGES, PageIdBatch, PageListRequest, PageListResponse,
@@ -24,7 +24,7 @@ impl HedgedPageReader {
         &self,
         group: GroupIndex,
         from: PageId,
-        point: ReadPoint,
+        point: PageReadLsns,
     ) -> Result<PageIdBatch, PageIoError> {
         let begun = Instant::now();
         let mut why = String::from("no segment answers with the list of pages");

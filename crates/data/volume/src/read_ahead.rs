@@ -39,7 +39,7 @@ struct ReadAheadState {
 }
 
 /// The result of a page cache lookup.
-pub(crate) struct CacheLookup<'a> {
+pub(crate) struct PageCacheLookupResult<'a> {
     /// Each requested page's bytes, if the page is cached.
     pub(crate) found: Vec<Option<Bytes>>,
     /// The indices of the requested pages that are not cached.
@@ -52,7 +52,7 @@ pub(crate) struct CacheLookup<'a> {
 }
 
 /// A reader's action after a cache miss.
-enum CacheMissAction<'a> {
+enum ReadAheadMissAction<'a> {
     /// Prefetch the missing page's whole chunk, and drop this guard once its pages are cached.
     Ahead(ChunkFetchGuard<'a>),
     /// Fetch only the pages that missed the cache, without read-ahead.
@@ -87,7 +87,7 @@ impl ReadAhead {
         pages: &[PageId],
         sizes: GroupSizes,
         memory: impl Fn(&mut dyn FnMut(&mut PageCache)),
-    ) -> CacheLookup<'_> {
+    ) -> PageCacheLookupResult<'_> {
         let mut found = vec![None; pages.len()];
         let mut waited = false;
         loop {
@@ -118,17 +118,17 @@ impl ReadAhead {
                 Some(last) if !others.is_empty() => {
                     self.decide_fetch(pages[*last], others.len() as u64, waited)
                 }
-                _ => CacheMissAction::Alone,
+                _ => ReadAheadMissAction::Alone,
             };
             let (others, under_way) = match turn {
-                CacheMissAction::PollAgain => {
+                ReadAheadMissAction::PollAgain => {
                     waited = true;
                     continue;
                 }
-                CacheMissAction::Ahead(under_way) => (others, Some(under_way)),
-                CacheMissAction::Alone => (Vec::new(), None),
+                ReadAheadMissAction::Ahead(under_way) => (others, Some(under_way)),
+                ReadAheadMissAction::Alone => (Vec::new(), None),
             };
-            return CacheLookup {
+            return PageCacheLookupResult {
                 found,
                 missing,
                 others,
@@ -147,25 +147,25 @@ impl ReadAhead {
 
     /// Decides how to fetch a missing page whose chunk lacks this many others. Blocks once if another reader is fetching the
     /// chunk; afterwards `waited` is true.
-    fn decide_fetch(&self, page: PageId, others: u64, waited: bool) -> CacheMissAction<'_> {
+    fn decide_fetch(&self, page: PageId, others: u64, waited: bool) -> ReadAheadMissAction<'_> {
         let chunk = page.0 / CHUNK_PAGES;
         let mut state = self.lock();
         if state.under_way.contains(&chunk) {
             if waited {
-                return CacheMissAction::Alone;
+                return ReadAheadMissAction::Alone;
             }
             while state.under_way.contains(&chunk) {
                 state = self.over.wait(state).expect("no holder panics");
             }
-            return CacheMissAction::PollAgain;
+            return ReadAheadMissAction::PollAgain;
         }
         if state.credit < others {
             state.earn(MISSED_EARNS);
-            return CacheMissAction::Alone;
+            return ReadAheadMissAction::Alone;
         }
         state.credit -= others;
         state.under_way.insert(chunk);
-        CacheMissAction::Ahead(ChunkFetchGuard { of: self, chunk })
+        ReadAheadMissAction::Ahead(ChunkFetchGuard { of: self, chunk })
     }
 
     /// Earns read-ahead credit for this many prefetched pages that were then requested.
@@ -203,7 +203,8 @@ mod tests {
         let mut pages = 0;
         for chunk in chunks {
             let page = PageId(chunk * CHUNK_PAGES);
-            if let CacheMissAction::Ahead(_) = ahead.decide_fetch(page, CHUNK_PAGES - 1, false) {
+            if let ReadAheadMissAction::Ahead(_) = ahead.decide_fetch(page, CHUNK_PAGES - 1, false)
+            {
                 pages += CHUNK_PAGES - 1;
                 ahead.used(of_each);
             }
@@ -250,16 +251,16 @@ mod tests {
     #[test]
     fn who_misses_a_page_that_is_on_its_way_waits_for_it() {
         let ahead = ReadAhead::default();
-        let CacheMissAction::Ahead(first) = ahead.decide_fetch(PageId(1), 63, false) else {
+        let ReadAheadMissAction::Ahead(first) = ahead.decide_fetch(PageId(1), 63, false) else {
             panic!("there is credit");
         };
         assert!(matches!(
             ahead.decide_fetch(PageId(2), 63, true),
-            CacheMissAction::Alone
+            ReadAheadMissAction::Alone
         ));
         assert!(matches!(
             ahead.decide_fetch(PageId(64), 63, false),
-            CacheMissAction::Ahead(_)
+            ReadAheadMissAction::Ahead(_)
         ));
         std::thread::scope(|scope| {
             let second = scope.spawn(|| ahead.decide_fetch(PageId(2), 63, false));
@@ -268,7 +269,7 @@ mod tests {
             // The second reader may have arrived after the first reader's fetch ended, and so may not have waited for it.
             assert!(matches!(
                 turn,
-                CacheMissAction::PollAgain | CacheMissAction::Ahead(_)
+                ReadAheadMissAction::PollAgain | ReadAheadMissAction::Ahead(_)
             ));
         });
     }

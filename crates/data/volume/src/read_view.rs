@@ -16,14 +16,14 @@ use quorate_base::NodeId;
 use quorate_region::transport::RpcClient;
 
 use crate::durable_lsn_finder::DurableLsnFinder;
-use crate::hedged_reads::{HedgedPageReader, PAGES_MAX, ReadPoint};
-use crate::image::PageRuns;
+use crate::hedged_reads::{HedgedPageReader, PAGES_MAX, PageReadLsns};
+use crate::image::PageIdRanges;
 use crate::layout::VolumeLayout;
 use crate::page_cache::PageCache;
-use crate::pages::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite};
-use crate::protocol::{DurablePoint, GroupIndex, Lsn, PageId};
+use crate::page_device::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite};
+use crate::protocol::{AnnouncedDurablePoint, GroupIndex, Lsn, PageId};
 use crate::read_ahead::ReadAhead;
-use crate::segment_rpc::{PageIdBatch, RetentionScope};
+use crate::segment_rpc::{LsnPinScope, PageIdBatch};
 
 /// Backoff between attempts to find a durable LSN at which to read the volume.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
@@ -33,7 +33,7 @@ pub(crate) const RENEW_EVERY: Duration = Duration::from_secs(10);
 const TRIES_MAX: usize = 50;
 
 /// A read-only snapshot of a volume at one LSN.
-pub struct VolumeView {
+pub struct VolumeReadView {
     reading: Arc<HedgedPageReader>,
     runtime: Handle,
     at: Lsn,
@@ -52,7 +52,7 @@ struct ReadAheadCache {
     ahead: ReadAhead,
 }
 
-impl VolumeView {
+impl VolumeReadView {
     /// Opens a snapshot (view) at the newest LSN that the segments know to be durable. `id` must be unique among the volume's
     /// views.
     ///
@@ -63,7 +63,7 @@ impl VolumeView {
         layout: VolumeLayout,
         own: NodeId,
         id: u64,
-    ) -> Result<VolumeView, PageIoError> {
+    ) -> Result<VolumeReadView, PageIoError> {
         let finder = DurableLsnFinder::new(caller, layout, id);
         let mut found = None;
         for _ in 0..TRIES_MAX {
@@ -77,7 +77,7 @@ impl VolumeView {
             let why = "the segments of a protection group do not report their complete LSN";
             PageIoError::Unavailable(String::from(why))
         })?;
-        Ok(VolumeView::start(finder, own, at, tails))
+        Ok(VolumeReadView::start(finder, own, at, tails))
     }
 
     /// Opens a view that includes every write acknowledged before the call. It waits until the segments learn that those writes are
@@ -91,7 +91,7 @@ impl VolumeView {
         own: NodeId,
         id: u64,
         within: Duration,
-    ) -> Result<VolumeView, PageIoError> {
+    ) -> Result<VolumeReadView, PageIoError> {
         let finder = DurableLsnFinder::new(caller, layout, id);
         let deadline = Instant::now() + within;
         let mut bound: Option<Lsn> = None;
@@ -106,7 +106,7 @@ impl VolumeView {
                 && let Some((at, tails)) = finder.find().await
                 && at >= bound
             {
-                return Ok(VolumeView::start(finder, own, at, tails));
+                return Ok(VolumeReadView::start(finder, own, at, tails));
             }
             if Instant::now() > deadline {
                 let why = "the segments' complete LSN is behind the acknowledged log";
@@ -127,13 +127,13 @@ impl VolumeView {
         own: NodeId,
         id: u64,
         within: Duration,
-    ) -> Result<VolumeView, PageIoError> {
+    ) -> Result<VolumeReadView, PageIoError> {
         let finder = DurableLsnFinder::new(caller, layout, id);
         let deadline = Instant::now() + within;
         loop {
             if let Some(found) = finder.survey().await {
                 finder.hold(Some(found.vdl), &BTreeSet::new()).await;
-                return Ok(VolumeView::start(finder, own, found.vdl, found.tails));
+                return Ok(VolumeReadView::start(finder, own, found.vdl, found.tails));
             }
             if Instant::now() > deadline {
                 let why = "fewer than three segments of a protection group answer";
@@ -148,7 +148,7 @@ impl VolumeView {
         own: NodeId,
         at: Lsn,
         tails: BTreeMap<GroupIndex, Lsn>,
-    ) -> VolumeView {
+    ) -> VolumeReadView {
         let reading = HedgedPageReader::new(finder.caller.clone(), finder.layout.clone(), own);
         let finder = Arc::new(finder);
         let renewed = finder.clone();
@@ -158,7 +158,7 @@ impl VolumeView {
                 renewed.hold(Some(at), &BTreeSet::new()).await;
             }
         });
-        VolumeView {
+        VolumeReadView {
             reading: Arc::new(reading),
             runtime: Handle::current(),
             at,
@@ -172,7 +172,7 @@ impl VolumeView {
 
     /// Enables read-ahead for this volume snapshot, with a page cache of `cache_bytes`.
     #[must_use]
-    pub fn reading_ahead(mut self, cache_bytes: usize) -> VolumeView {
+    pub fn reading_ahead(mut self, cache_bytes: usize) -> VolumeReadView {
         self.memory = Some(ReadAheadCache {
             cache: Mutex::new(PageCache::new(cache_bytes / self.reading.page_bytes())),
             ahead: ReadAhead::default(),
@@ -182,7 +182,7 @@ impl VolumeView {
 
     /// Makes the segments release this snapshot's retained page versions as soon as it is dropped.
     #[must_use]
-    pub fn released_on_drop(mut self) -> VolumeView {
+    pub fn released_on_drop(mut self) -> VolumeReadView {
         self.releases = true;
         self
     }
@@ -205,17 +205,17 @@ impl VolumeView {
         let places = self.finder.layout.groups.values();
         let places = places.flat_map(|group| group.places.values().cloned());
         self.finder
-            .hold_and_keep(Some(self.at), RetentionScope::Records, &places.collect())
+            .hold_and_keep(Some(self.at), LsnPinScope::Records, &places.collect())
             .await;
     }
 
     /// For each protection group, the snapshot's durable LSN (VDL) and the group's last record at or below it.
     #[must_use]
-    pub fn complete(&self) -> BTreeMap<GroupIndex, DurablePoint> {
+    pub fn complete(&self) -> BTreeMap<GroupIndex, AnnouncedDurablePoint> {
         let complete = |(group, tail): (&GroupIndex, &Lsn)| {
             let vdl = self.at;
             let tail = *tail;
-            (*group, DurablePoint { vdl, tail })
+            (*group, AnnouncedDurablePoint { vdl, tail })
         };
         self.tails.iter().map(complete).collect()
     }
@@ -231,14 +231,17 @@ impl VolumeView {
                 next: None,
             });
         };
-        let point = ReadPoint { at: self.at, need };
+        let point = PageReadLsns { at: self.at, need };
         self.runtime.block_on(self.reading.list(group, from, point))
     }
 
     /// Lists all possibly non-zero pages, and those among them that may have changed after `since`. Blocks.
-    pub(crate) fn list_changes(&self, since: Lsn) -> Result<(PageRuns, PageRuns), PageIoError> {
-        let mut all = PageRuns::default();
-        let mut changed = PageRuns::default();
+    pub(crate) fn list_changes(
+        &self,
+        since: Lsn,
+    ) -> Result<(PageIdRanges, PageIdRanges), PageIoError> {
+        let mut all = PageIdRanges::default();
+        let mut changed = PageIdRanges::default();
         for (group, tail) in &self.tails {
             let mut next = Some(PageId(0));
             while let Some(from) = next {
@@ -269,7 +272,7 @@ impl VolumeView {
             let zeros = Bytes::from(vec![0; self.page_bytes()]);
             return Ok(vec![zeros; pages.len()]);
         };
-        let point = || Ok(ReadPoint { at: self.at, need });
+        let point = || Ok(PageReadLsns { at: self.at, need });
         let read = self.reading.pages(group, pages, point, |_| true);
         Ok(self.runtime.block_on(read)?.0)
     }
@@ -322,7 +325,7 @@ impl VolumeView {
     }
 }
 
-impl Drop for VolumeView {
+impl Drop for VolumeReadView {
     fn drop(&mut self) {
         self.renewing.abort();
         if self.releases {
@@ -333,7 +336,7 @@ impl Drop for VolumeView {
     }
 }
 
-impl PageDevice for VolumeView {
+impl PageDevice for VolumeReadView {
     fn page_bytes(&self) -> usize {
         self.reading.page_bytes()
     }

@@ -6,18 +6,18 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 
 use crate::protocol::{
-    AdoptTruncations, AppendMessage, DurablePoint, GossipPull, GroupIndex, Lsn, MembershipEpoch,
-    PageId, RedoRecord, SegmentId, SegmentLogReport, SegmentRejection, TruncationHistory, VolumeId,
-    WriterEpochs,
+    AdoptTruncationsMessage, AnnouncedDurablePoint, AppendMessage, GossipPullMessage, GroupIndex,
+    Lsn, MembershipEpoch, PageId, RedoRecord, SealedSegmentReport, SegmentId, SegmentRejection,
+    TruncationHistory, VolumeId, WriterRequestEpochs,
 };
 
 /// The RPC that appends records: takes `AppendRequest`, and returns a `AppendAck` for each named copy.
 pub(crate) const APPEND: &str = "volume/append";
-/// The RPC that fences off writers of lower epochs: takes `SealRequest`, and returns `SegmentLogReport`.
+/// The RPC that fences off writers of lower epochs: takes `SealRequest`, and returns `SealedSegmentReport`.
 pub(crate) const SEAL: &str = "volume/seal";
 /// The RPC that asks whether a segment may have restarted on a rolled-back disk: `SegmentId` to `bool`. Older releases refuse it.
 pub(crate) const IS_UNVERIFIED: &str = "volume/is-unverified";
-/// The RPC that reports a segment's records and state without fencing: takes `SegmentReportRequest`, and returns `SegmentLogReport`.
+/// The RPC that reports a segment's records and state without fencing: takes `SegmentReportRequest`, and returns `SealedSegmentReport`.
 pub(crate) const SURVEY: &str = "volume/survey";
 /// The RPC that gives a segment a new writer's history of log truncations: takes `AdoptTruncationsRequest`, and returns the SCL.
 pub(crate) const ADOPT: &str = "volume/adopt";
@@ -29,7 +29,7 @@ pub(crate) const PULL: &str = "volume/pull";
 pub(crate) const COPY: &str = "volume/copy";
 /// The RPC that lists a segment's pages: takes `PageListRequest`, and returns `PageListResponse`.
 pub(crate) const LIST: &str = "volume/list";
-/// The RPC that lists a segment's pages, and those that changed after an LSN: `(ListFrom, Lsn)` to `ChangesListed`. Older
+/// The RPC that lists a segment's pages, and those that changed after an LSN: `(PageListRequest, Lsn)` to `ChangedPagesResponse`. Older
 /// releases refuse it.
 pub(crate) const LIST_CHANGES: &str = "volume/list-changes";
 /// The RPC that retains page versions for a read view: takes `PinLsnRequest`.
@@ -61,15 +61,15 @@ impl AppendRequest {
 }
 
 /// A segment's response to being sealed against older epochs.
-pub(crate) type SealResponse = Result<SegmentLogReport, SegmentError>;
+pub(crate) type SealResponse = Result<SealedSegmentReport, SegmentRpcError>;
 
 /// The end of a copy's gapless log on disk (its SCL), or why it rejected the append.
-pub(crate) type AppendAck = Result<Lsn, SegmentError>;
+pub(crate) type AppendAck = Result<Lsn, SegmentRpcError>;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct SealRequest {
     pub(crate) segment: SegmentId,
-    pub(crate) epochs: WriterEpochs,
+    pub(crate) epochs: WriterRequestEpochs,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -82,7 +82,7 @@ pub(crate) struct SegmentReportRequest {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct AdoptTruncationsRequest {
     pub(crate) segment: SegmentId,
-    pub(crate) adopt: AdoptTruncations,
+    pub(crate) adopt: AdoptTruncationsMessage,
 }
 
 /// A request for pages as of an LSN. The segment must have reached that LSN, which is a record of its group.
@@ -94,7 +94,7 @@ pub(crate) struct PageReadRequest {
 }
 
 /// The pages in request order, each without its trailing zeros.
-pub(crate) type PageReadResponse = Result<Vec<Bytes>, SegmentError>;
+pub(crate) type PageReadResponse = Result<Vec<Bytes>, SegmentRpcError>;
 
 /// A request to list the possibly non-zero pages from `from` on, as of an LSN. The segment must have reached that LSN, which is a
 /// record of its group.
@@ -115,15 +115,15 @@ pub struct PageIdBatch {
 }
 
 /// The response to a request to list a segment's page ids.
-pub(crate) type PageListResponse = Result<PageIdBatch, SegmentError>;
+pub(crate) type PageListResponse = Result<PageIdBatch, SegmentRpcError>;
 
 /// A response that lists a segment's pages, and the ranges among them that may have changed.
-pub(crate) type ChangedPagesResponse = Result<(PageIdBatch, Vec<(PageId, u64)>), SegmentError>;
+pub(crate) type ChangedPagesResponse = Result<(PageIdBatch, Vec<(PageId, u64)>), SegmentRpcError>;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct RecordPullRequest {
     pub(crate) segment: SegmentId,
-    pub(crate) pull: GossipPull,
+    pub(crate) pull: GossipPullMessage,
 }
 
 /// A peer segment's records after the end of the requester's gapless log (its SCL).
@@ -135,11 +135,11 @@ pub(crate) struct PulledRecords {
     pub(crate) records: Vec<RedoRecord>,
     /// Whether the peer has already coalesced the requested records into pages. The requester must then copy pages instead.
     pub(crate) coalesced: bool,
-    pub(crate) complete: DurablePoint,
+    pub(crate) complete: AnnouncedDurablePoint,
 }
 
 /// The response to a segment's request for the log records that it is missing.
-pub(crate) type RecordPullResponse = Result<PulledRecords, SegmentError>;
+pub(crate) type RecordPullResponse = Result<PulledRecords, SegmentRpcError>;
 
 /// A request to copy a peer's stored pages from `from` on. The peer pauses coalescing for a while.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -156,14 +156,14 @@ pub(crate) struct CopiedPages {
     pub(crate) next: Option<PageId>,
     /// The LSN up to which the log is applied to these pages.
     pub(crate) base: Lsn,
-    pub(crate) complete: DurablePoint,
+    pub(crate) complete: AnnouncedDurablePoint,
 }
 
-pub(crate) type PageCopyResponse = Result<CopiedPages, SegmentError>;
+pub(crate) type PageCopyResponse = Result<CopiedPages, SegmentRpcError>;
 
 /// The data that segments retain while a reader pins an LSN.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum RetentionScope {
+pub(crate) enum LsnPinScope {
     /// Retains the page versions as of the pinned LSN.
     Pages,
     /// Segments retain the page versions at the pinned LSN. They also retain the log records above it, and do not coalesce those
@@ -179,7 +179,7 @@ pub(crate) struct PinLsnRequest {
     /// The LSN whose page versions must be retained; none releases them.
     pub(crate) at: Option<Lsn>,
     /// Whether only page versions are retained, or later log records too.
-    pub(crate) keeps: RetentionScope,
+    pub(crate) keeps: LsnPinScope,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -214,7 +214,7 @@ pub struct SegmentStatus {
     pub membership: MembershipEpoch,
     /// The volume durable LSN (VDL) that the segment last learned, and the LSN of its protection group's last record at or below
     /// that.
-    pub complete: DurablePoint,
+    pub complete: AnnouncedDurablePoint,
     /// The LSN up to which the segment's records are applied to its pages.
     pub coalesced: Lsn,
     /// Whether the segment knows that it is missing log records.
@@ -229,7 +229,7 @@ pub struct SegmentStatus {
 
 /// Why a volume segment could not carry out an RPC request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum SegmentError {
+pub enum SegmentRpcError {
     /// The protocol rejects the request, as for a stale epoch.
     #[error(transparent)]
     Refused(#[from] SegmentRejection),

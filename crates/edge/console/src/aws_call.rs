@@ -7,10 +7,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use quorate_base::{AccountId, RegionName};
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::service::AuthenticatedApiCall;
 
 use crate::console::AccessKeyRef;
-use crate::error::ConsoleError;
+use crate::error::ConsoleRequestRejection;
 
 /// The services that the console offers.
 #[derive(Debug, Clone, Copy, Deserialize)]
@@ -63,10 +63,10 @@ impl AwsCall {
         self,
         (access_key, token): AccessKeyRef,
         account: AccountId,
-    ) -> Result<VerifiedCall, ConsoleError> {
+    ) -> Result<AuthenticatedApiCall, ConsoleRequestRejection> {
         let header_of = |text: String| {
             HeaderValue::try_from(text)
-                .map_err(|_| ConsoleError::Unreadable("the action is no name".into()))
+                .map_err(|_| ConsoleRequestRejection::Unreadable("the action is no name".into()))
         };
         let mut headers = HeaderMap::new();
         let mut target = String::from("/");
@@ -78,7 +78,10 @@ impl AwsCall {
                 "x-amz-target",
                 header_of(format!("{prefix}.{}", self.action))?,
             );
-            Ok::<_, ConsoleError>(("application/x-amz-json-1.0", self.parameters.to_string()))
+            Ok::<_, ConsoleRequestRejection>((
+                "application/x-amz-json-1.0",
+                self.parameters.to_string(),
+            ))
         };
         let (content_type, body) = match self.service {
             OfferedService::Rds => self.form("2014-10-31")?,
@@ -97,7 +100,7 @@ impl AwsCall {
             }
         };
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
-        Ok(VerifiedCall {
+        Ok(AuthenticatedApiCall {
             region: self.region,
             account,
             access_key,
@@ -110,9 +113,10 @@ impl AwsCall {
         })
     }
 
-    fn form(&self, version: &str) -> Result<(&'static str, String), ConsoleError> {
+    fn form(&self, version: &str) -> Result<(&'static str, String), ConsoleRequestRejection> {
         let parameters = BTreeMap::<String, String>::deserialize(&self.parameters);
-        let parameters = parameters.map_err(|error| ConsoleError::Unreadable(error.to_string()))?;
+        let parameters =
+            parameters.map_err(|error| ConsoleRequestRejection::Unreadable(error.to_string()))?;
         let body = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("Action", self.action.as_str()), ("Version", version)])
             .extend_pairs(parameters)

@@ -31,10 +31,16 @@ pub trait ConsoleBackend: Send + Sync {
     ) -> BoxedFuture<'a, Result<serde_json::Value, String>>;
 
     /// Runs one of the tools of `quorate copies` and `quorate scrub`, and returns its rows or sentences.
-    fn copies(&self, request: CopiesRequest) -> BoxedFuture<'_, Result<serde_json::Value, String>>;
+    fn copies(
+        &self,
+        request: ResourceCopiesRequest,
+    ) -> BoxedFuture<'_, Result<serde_json::Value, String>>;
 
     /// Changes a security group, as `quorate security-group` does.
-    fn change_group(&self, request: SecurityGroupRequest) -> BoxedFuture<'_, Result<(), String>>;
+    fn change_group(
+        &self,
+        request: SecurityGroupChangeRequest,
+    ) -> BoxedFuture<'_, Result<(), String>>;
 
     /// The text of the `/metrics` page. Metrics that are costly to collect may be missing unless `is_interested` is set.
     fn metrics(&self, is_interested: bool) -> String;
@@ -49,14 +55,14 @@ pub enum OperatorAction {
         /// The target zone.
         zone: ZoneName,
         /// The operation on the zone's nodes.
-        verb: NodeOperation,
+        verb: NodeFaultOperation,
     },
     /// Kills, starts, pauses or resumes one node.
     Node {
         /// The target node.
         node: NodeId,
         /// The operation on the node.
-        verb: NodeOperation,
+        verb: NodeFaultOperation,
     },
     /// Cuts, delays or restores the link between two regions, in both directions.
     Link {
@@ -79,7 +85,7 @@ pub enum OperatorAction {
 /// A request to change one security group.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct SecurityGroupRequest {
+pub struct SecurityGroupChangeRequest {
     /// The group's region.
     pub region: RegionName,
     /// The group's id.
@@ -91,19 +97,19 @@ pub struct SecurityGroupRequest {
 /// A request about the copies of one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct CopiesRequest {
+pub struct ResourceCopiesRequest {
     /// The resource's region.
     pub region: RegionName,
     /// `KIND/NAME`, as on the command line.
     pub resource: String,
     /// The tool to run.
-    pub tool: CopyTool,
+    pub tool: ResourceCopyOperation,
 }
 
 /// A tool for the copies of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum CopyTool {
+pub enum ResourceCopyOperation {
     /// Lists them.
     List,
     /// Verifies them.
@@ -119,7 +125,7 @@ pub enum CopyTool {
 /// An operation on nodes and their engines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum NodeOperation {
+pub enum NodeFaultOperation {
     /// SIGKILL.
     Kill,
     /// Starts those of the targeted nodes that are down.

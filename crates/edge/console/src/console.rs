@@ -15,17 +15,18 @@ use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 
 use quorate_base::{BoxedFuture, UnixMillis};
-use quorate_gateway::front_door::{BrowserPages, PageBody};
+use quorate_gateway::front_door::{BrowserPages, BrowserResponseBody};
 use quorate_iam::{AuthenticatedCaller, Authorizer};
-use quorate_wire::access::{ApiOperation, AuditCategory, SecureTransport};
+use quorate_wire::call_permissions::{AuditCategory, AuditedOperation, SecureTransportMarker};
 use quorate_wire::service::AwsService;
 
 use crate::assets;
 use crate::aws_call::AwsCall;
 use crate::backend::{
-    ConsoleBackend, CopiesRequest, CopyTool, OperatorAction, SecurityGroupRequest,
+    ConsoleBackend, OperatorAction, ResourceCopiesRequest, ResourceCopyOperation,
+    SecurityGroupChangeRequest,
 };
-use crate::error::ConsoleError;
+use crate::error::ConsoleRequestRejection;
 use crate::live_state::LiveState;
 use crate::origin_checks::{check_host, check_page};
 use crate::recent_metrics::RecentMetrics;
@@ -146,7 +147,10 @@ impl Console {
             .issue((access_key, deactivations), Instant::now())
     }
 
-    fn user(&self, visit: &BrowserRequestInfo) -> Result<AuthenticatedCaller, ConsoleError> {
+    fn user(
+        &self,
+        visit: &BrowserRequestInfo,
+    ) -> Result<AuthenticatedCaller, ConsoleRequestRejection> {
         let ((id, token), deactivations) =
             self.sessions().access_key(&visit.session, Instant::now())?;
         let key = self
@@ -157,7 +161,7 @@ impl Console {
             .find(&id, token.as_deref())
             .ok()
             .filter(|key| key.deactivations == deactivations)
-            .ok_or(ConsoleError::NoSession)?;
+            .ok_or(ConsoleRequestRejection::NoSession)?;
         Ok(AuthenticatedCaller {
             key,
             source: Some(visit.peer.ip()),
@@ -171,18 +175,18 @@ impl Console {
         action: &str,
         effect: AuditCategory,
         detail: &str,
-    ) -> Result<(), ConsoleError> {
+    ) -> Result<(), ConsoleRequestRejection> {
         let permitted = self
             .0
             .config
             .gate
             .permit(
                 &self.user(visit)?,
-                ApiOperation::new(action, effect),
+                AuditedOperation::new(action, effect),
                 detail,
             )
             .await;
-        permitted.map_err(|error| ConsoleError::Denied(error.message))
+        permitted.map_err(|error| ConsoleRequestRejection::Denied(error.message))
     }
 
     async fn route(
@@ -190,12 +194,12 @@ impl Console {
         peer: SocketAddr,
         request: &Parts,
         body: &[u8],
-    ) -> Result<Response<PageBody>, ConsoleError> {
+    ) -> Result<Response<BrowserResponseBody>, ConsoleRequestRejection> {
         let path = request.uri.path().strip_prefix(PREFIX);
         match check_host(peer.ip(), &self.0.config.networks) {
             // Answer `/` with a plain 200 even for other networks, since health checks and people request it from anywhere.
             Err(refusal) if path.is_none() => {
-                let text = PageBody::Whole(format!("{ENDPOINT}\n\n{refusal}\n").into());
+                let text = BrowserResponseBody::Whole(format!("{ENDPOINT}\n\n{refusal}\n").into());
                 return Ok(answer(StatusCode::OK, "text/plain; charset=utf-8", text));
             }
             checked => checked?,
@@ -203,28 +207,31 @@ impl Console {
         let Some(call) = path.and_then(|path| path.strip_prefix("api/")) else {
             // Static assets contain no region data, so they need no session.
             let file = assets::find(path.unwrap_or("index.html"));
-            let (content_type, text) = file.ok_or(ConsoleError::NotFound)?;
+            let (content_type, text) = file.ok_or(ConsoleRequestRejection::NotFound)?;
             return Ok(answer(
                 StatusCode::OK,
                 content_type,
-                PageBody::Whole(text.into()),
+                BrowserResponseBody::Whole(text.into()),
             ));
         };
         check_page(&request.headers)?;
         if request.method != Method::POST {
-            return Err(ConsoleError::NotFound);
+            return Err(ConsoleRequestRejection::NotFound);
         }
         let session = request.headers.get(SESSION_HEADER);
         let session = session.and_then(|s| s.to_str().ok()).unwrap_or_default();
         let visit = BrowserRequestInfo {
             session: session.to_owned(),
             peer,
-            is_secure: request.extensions.get::<SecureTransport>().is_some(),
+            is_secure: request.extensions.get::<SecureTransportMarker>().is_some(),
         };
         if call == "watch" {
             return self.watch(visit).await;
         }
-        Ok(self.call(call, &visit, body).await?.map(PageBody::Whole))
+        Ok(self
+            .call(call, &visit, body)
+            .await?
+            .map(BrowserResponseBody::Whole))
     }
 
     async fn call(
@@ -232,7 +239,7 @@ impl Console {
         call: &str,
         visit: &BrowserRequestInfo,
         body: &[u8],
-    ) -> Result<Response<Bytes>, ConsoleError> {
+    ) -> Result<Response<Bytes>, ConsoleRequestRejection> {
         if call == "open" {
             let ticket: String = read(body)?;
             return Ok(ok(&self.sessions().open(&ticket, Instant::now())?));
@@ -264,7 +271,9 @@ impl Console {
                 .await?;
                 let acting = async move { shared.config.site.act(action, &shared.board).await };
                 let acted = tokio::spawn(acting).await.expect("actions do not panic");
-                acted.map(|()| ok(&())).map_err(ConsoleError::Failed)
+                acted
+                    .map(|()| ok(&()))
+                    .map_err(ConsoleRequestRejection::Failed)
             }
             "copies" => self.use_copy_tool(visit, read(body)?).await,
             "security-group" => self.change_group(visit, read(body)?).await,
@@ -272,7 +281,7 @@ impl Console {
                 self.permit(visit, "ReadLogs", AuditCategory::Read, "")
                     .await?;
                 let logs = site.logs(&read::<String>(body)?).await;
-                Ok(ok(&logs.map_err(ConsoleError::Failed)?))
+                Ok(ok(&logs.map_err(ConsoleRequestRejection::Failed)?))
             }
             "backups" => {
                 self.permit(visit, VIEW, AuditCategory::Read, "").await?;
@@ -280,23 +289,25 @@ impl Console {
                 Ok(ok(&site
                     .backups(&region, &id)
                     .await
-                    .map_err(ConsoleError::Failed)?))
+                    .map_err(ConsoleRequestRejection::Failed)?))
             }
             "metric" => {
                 self.permit(visit, VIEW, AuditCategory::Read, "").await?;
                 Ok(ok(self.history().of(&read::<String>(body)?)?))
             }
-            _ => Err(ConsoleError::NotFound),
+            _ => Err(ConsoleRequestRejection::NotFound),
         }
     }
 
     async fn use_copy_tool(
         &self,
         visit: &BrowserRequestInfo,
-        request: CopiesRequest,
-    ) -> Result<Response<Bytes>, ConsoleError> {
+        request: ResourceCopiesRequest,
+    ) -> Result<Response<Bytes>, ConsoleRequestRejection> {
         match request.tool {
-            CopyTool::List => self.permit(visit, VIEW, AuditCategory::Read, "").await?,
+            ResourceCopyOperation::List => {
+                self.permit(visit, VIEW, AuditCategory::Read, "").await?
+            }
             _ => {
                 self.permit(
                     visit,
@@ -308,14 +319,14 @@ impl Console {
             }
         }
         let answer = self.0.config.site.copies(request).await;
-        Ok(ok(&answer.map_err(ConsoleError::Failed)?))
+        Ok(ok(&answer.map_err(ConsoleRequestRejection::Failed)?))
     }
 
     async fn change_group(
         &self,
         visit: &BrowserRequestInfo,
-        request: SecurityGroupRequest,
-    ) -> Result<Response<Bytes>, ConsoleError> {
+        request: SecurityGroupChangeRequest,
+    ) -> Result<Response<Bytes>, ConsoleRequestRejection> {
         let detail = format!("{request:?}");
         self.permit(
             visit,
@@ -325,7 +336,7 @@ impl Console {
         )
         .await?;
         let changed = self.0.config.site.change_group(request).await;
-        Ok(ok(&changed.map_err(ConsoleError::Failed)?))
+        Ok(ok(&changed.map_err(ConsoleRequestRejection::Failed)?))
     }
 
     /// Calls an AWS API for the page, and returns the service's response unchanged, including errors.
@@ -334,15 +345,16 @@ impl Console {
         call: AwsCall,
         caller: AuthenticatedCaller,
         visit: &BrowserRequestInfo,
-    ) -> Result<Response<Bytes>, ConsoleError> {
+    ) -> Result<Response<Bytes>, ConsoleRequestRejection> {
         let mut services = self.0.config.services.iter();
         let service = services.find(|service| service.signing_name() == call.signing_name());
-        let service = service.ok_or(ConsoleError::NotFound)?.clone();
+        let service = service.ok_or(ConsoleRequestRejection::NotFound)?.clone();
         let (key, _) = self.sessions().access_key(&visit.session, Instant::now())?;
         let call = call.signed_by(key, caller.key.account.clone())?;
         let gate = self.0.config.gate.clone();
         let answered = tokio::spawn(async move { gate.call(&caller, &*service, call).await }).await;
-        let answered = answered.map_err(|_| ConsoleError::Failed("The service failed.".into()))?;
+        let answered =
+            answered.map_err(|_| ConsoleRequestRejection::Failed("The service failed.".into()))?;
         let body = String::from_utf8_lossy(answered.body());
         Ok(ok(
             &json!({"ok": answered.status().is_success(), "body": body}),
@@ -350,10 +362,13 @@ impl Console {
     }
 
     /// Streams the console's state to a browser as server-sent events, while its session is valid.
-    async fn watch(&self, visit: BrowserRequestInfo) -> Result<Response<PageBody>, ConsoleError> {
+    async fn watch(
+        &self,
+        visit: BrowserRequestInfo,
+    ) -> Result<Response<BrowserResponseBody>, ConsoleRequestRejection> {
         self.permit(&visit, VIEW, AuditCategory::Read, "").await?;
         if self.0.board.readers() >= WATCHERS_MAX {
-            return Err(ConsoleError::TooManyWatchers);
+            return Err(ConsoleRequestRejection::TooManyWatchers);
         }
         let mut reader = self.0.board.reader();
         self.0.watched.notify_one();
@@ -380,7 +395,7 @@ impl Console {
         Ok(answer(
             StatusCode::OK,
             "text/event-stream",
-            PageBody::Stream(pieces),
+            BrowserResponseBody::Stream(pieces),
         ))
     }
 }
@@ -396,21 +411,22 @@ impl BrowserPages for Console {
         peer: SocketAddr,
         request: Parts,
         body: Bytes,
-    ) -> BoxedFuture<'_, Response<PageBody>> {
+    ) -> BoxedFuture<'_, Response<BrowserResponseBody>> {
         Box::pin(async move {
             self.route(peer, &request, &body)
                 .await
                 .unwrap_or_else(|refusal| {
                     let (status, code) = refusal.status_and_code();
                     let reported = json!({"code": code, "message": refusal.to_string()});
-                    json_answer(status, &reported).map(PageBody::Whole)
+                    json_answer(status, &reported).map(BrowserResponseBody::Whole)
                 })
         })
     }
 }
 
-fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ConsoleError> {
-    serde_json::from_slice(body).map_err(|error| ConsoleError::Unreadable(error.to_string()))
+fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ConsoleRequestRejection> {
+    serde_json::from_slice(body)
+        .map_err(|error| ConsoleRequestRejection::Unreadable(error.to_string()))
 }
 
 fn ok(value: &impl Serialize) -> Response<Bytes> {

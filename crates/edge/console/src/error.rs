@@ -6,7 +6,7 @@ use http::StatusCode;
 
 /// Why the web console's server refuses a request. The page in the browser shows its own text for the error codes that it knows.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ConsoleError {
+pub(crate) enum ConsoleRequestRejection {
     #[error(
         "The console serves only browsers on its own host, and this one is at {0}. Use an SSH tunnel, or add the address to `console_networks` in the configuration."
     )]
@@ -33,19 +33,23 @@ pub(crate) enum ConsoleError {
     Failed(String),
 }
 
-impl ConsoleError {
+impl ConsoleRequestRejection {
     pub(crate) fn status_and_code(&self) -> (StatusCode, &'static str) {
         match self {
-            ConsoleError::OtherHost(_) => (StatusCode::FORBIDDEN, "other-host"),
-            ConsoleError::OtherPage => (StatusCode::FORBIDDEN, "other-page"),
-            ConsoleError::TicketExpired => (StatusCode::UNAUTHORIZED, "ticket-expired"),
-            ConsoleError::NoSession => (StatusCode::UNAUTHORIZED, "no-session"),
-            ConsoleError::TooManyWatchers => (StatusCode::TOO_MANY_REQUESTS, "too-many-watchers"),
-            ConsoleError::Unreadable(_) => (StatusCode::BAD_REQUEST, "unreadable"),
-            ConsoleError::UnknownMetric { .. } => (StatusCode::NOT_FOUND, "unknown-metric"),
-            ConsoleError::Denied(_) => (StatusCode::FORBIDDEN, "denied"),
-            ConsoleError::NotFound => (StatusCode::NOT_FOUND, "not-found"),
-            ConsoleError::Failed(_) => (StatusCode::CONFLICT, "failed"),
+            ConsoleRequestRejection::OtherHost(_) => (StatusCode::FORBIDDEN, "other-host"),
+            ConsoleRequestRejection::OtherPage => (StatusCode::FORBIDDEN, "other-page"),
+            ConsoleRequestRejection::TicketExpired => (StatusCode::UNAUTHORIZED, "ticket-expired"),
+            ConsoleRequestRejection::NoSession => (StatusCode::UNAUTHORIZED, "no-session"),
+            ConsoleRequestRejection::TooManyWatchers => {
+                (StatusCode::TOO_MANY_REQUESTS, "too-many-watchers")
+            }
+            ConsoleRequestRejection::Unreadable(_) => (StatusCode::BAD_REQUEST, "unreadable"),
+            ConsoleRequestRejection::UnknownMetric { .. } => {
+                (StatusCode::NOT_FOUND, "unknown-metric")
+            }
+            ConsoleRequestRejection::Denied(_) => (StatusCode::FORBIDDEN, "denied"),
+            ConsoleRequestRejection::NotFound => (StatusCode::NOT_FOUND, "not-found"),
+            ConsoleRequestRejection::Failed(_) => (StatusCode::CONFLICT, "failed"),
         }
     }
 }

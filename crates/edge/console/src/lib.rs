@@ -15,8 +15,8 @@ mod sessions;
 mod tickets;
 
 pub use backend::{
-    ConsoleBackend, CopiesRequest, CopyTool, LogTail, NodeOperation, OperatorAction,
-    SecurityGroupRequest,
+    ConsoleBackend, LogTail, NodeFaultOperation, OperatorAction, ResourceCopiesRequest,
+    ResourceCopyOperation, SecurityGroupChangeRequest,
 };
 pub use console::{Console, ConsoleConfig};
 pub use live_state::LiveState;

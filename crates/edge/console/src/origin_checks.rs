@@ -5,19 +5,19 @@ use std::net::IpAddr;
 use http::{HeaderMap, header};
 use ipnet::IpNet;
 
-use crate::error::ConsoleError;
+use crate::error::ConsoleRequestRejection;
 
 /// Admits this host, and the networks that are configured.
-pub(crate) fn check_host(peer: IpAddr, networks: &[IpNet]) -> Result<(), ConsoleError> {
+pub(crate) fn check_host(peer: IpAddr, networks: &[IpNet]) -> Result<(), ConsoleRequestRejection> {
     let peer = peer.to_canonical();
     if peer.is_loopback() || networks.iter().any(|network| network.contains(&peer)) {
         return Ok(());
     }
-    Err(ConsoleError::OtherHost(peer))
+    Err(ConsoleRequestRejection::OtherHost(peer))
 }
 
 /// Rejects cross-origin browser requests. This is defence in depth, since such a page has no session token either.
-pub(crate) fn check_page(headers: &HeaderMap) -> Result<(), ConsoleError> {
+pub(crate) fn check_page(headers: &HeaderMap) -> Result<(), ConsoleRequestRejection> {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
     let is_own = match (text("sec-fetch-site"), text(header::ORIGIN.as_str())) {
         // Prefer `Sec-Fetch-Site`, which stays valid behind a proxy that rewrites `Host`.
@@ -28,7 +28,9 @@ pub(crate) fn check_page(headers: &HeaderMap) -> Result<(), ConsoleError> {
         }
         (None, None) => true,
     };
-    is_own.then_some(()).ok_or(ConsoleError::OtherPage)
+    is_own
+        .then_some(())
+        .ok_or(ConsoleRequestRejection::OtherPage)
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use quorate_base::UnixMillis;
 
-use crate::error::ConsoleError;
+use crate::error::ConsoleRequestRejection;
 
 const KEPT_MS: u64 = 3_600_000;
 /// Maximum series of one metric. A plot cannot show more anyway.
@@ -63,11 +63,13 @@ impl RecentMetrics {
     }
 
     /// The series of one metric.
-    pub(crate) fn of(&self, name: &str) -> Result<&MetricSeries, ConsoleError> {
-        self.0.get(name).ok_or_else(|| ConsoleError::UnknownMetric {
-            name: name.to_owned(),
-            known: PLOTTED.join(", "),
-        })
+    pub(crate) fn of(&self, name: &str) -> Result<&MetricSeries, ConsoleRequestRejection> {
+        self.0
+            .get(name)
+            .ok_or_else(|| ConsoleRequestRejection::UnknownMetric {
+                name: name.to_owned(),
+                known: PLOTTED.join(", "),
+            })
     }
 }
 

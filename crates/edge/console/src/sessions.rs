@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use sha2::{Digest, Sha256};
 
-use crate::error::ConsoleError;
+use crate::error::ConsoleRequestRejection;
 
 pub(crate) const TICKET_TTL: Duration = Duration::from_secs(300);
 const SESSION_TTL: Duration = Duration::from_secs(12 * 3_600);
@@ -18,9 +18,9 @@ const GRANTS_MAX: usize = 256;
 
 /// Token digests, each with its expiration time and its access key.
 #[derive(Default)]
-struct TokenTable<K>(BTreeMap<[u8; 32], (Instant, K)>);
+struct ExpiringTokenTable<K>(BTreeMap<[u8; 32], (Instant, K)>);
 
-impl<K> TokenTable<K> {
+impl<K> ExpiringTokenTable<K> {
     fn grant(&mut self, access_key: K, until: Instant) -> String {
         if self.0.len() >= GRANTS_MAX {
             let oldest = self.0.iter().min_by_key(|(_, (until, _))| *until);
@@ -40,8 +40,8 @@ fn digest(token: &str) -> [u8; 32] {
 /// All tickets and sessions of one gateway. They are kept in memory only.
 #[derive(Default)]
 pub(crate) struct LoginSessions<K> {
-    tickets: TokenTable<K>,
-    sessions: TokenTable<K>,
+    tickets: ExpiringTokenTable<K>,
+    sessions: ExpiringTokenTable<K>,
 }
 
 impl<K: Clone> LoginSessions<K> {
@@ -51,18 +51,26 @@ impl<K: Clone> LoginSessions<K> {
     }
 
     /// Redeems a one-time ticket for a session token.
-    pub(crate) fn open(&mut self, ticket: &str, now: Instant) -> Result<String, ConsoleError> {
+    pub(crate) fn open(
+        &mut self,
+        ticket: &str,
+        now: Instant,
+    ) -> Result<String, ConsoleRequestRejection> {
         match self.tickets.0.remove(&digest(ticket)) {
             Some((until, key)) if now < until => Ok(self.sessions.grant(key, now + SESSION_TTL)),
-            _ => Err(ConsoleError::TicketExpired),
+            _ => Err(ConsoleRequestRejection::TicketExpired),
         }
     }
 
     /// The access key that a session acts with.
-    pub(crate) fn access_key(&self, token: &str, now: Instant) -> Result<K, ConsoleError> {
+    pub(crate) fn access_key(
+        &self,
+        token: &str,
+        now: Instant,
+    ) -> Result<K, ConsoleRequestRejection> {
         match self.sessions.0.get(&digest(token)) {
             Some((until, key)) if now < *until => Ok(key.clone()),
-            _ => Err(ConsoleError::NoSession),
+            _ => Err(ConsoleRequestRejection::NoSession),
         }
     }
 
@@ -85,12 +93,18 @@ mod tests {
         let now = Instant::now();
         let ticket = all.issue("key".into(), now);
         let late = all.issue("key".into(), now);
-        assert_eq!(all.access_key(&ticket, now), Err(ConsoleError::NoSession));
+        assert_eq!(
+            all.access_key(&ticket, now),
+            Err(ConsoleRequestRejection::NoSession)
+        );
         let session = all.open(&ticket, now).unwrap();
-        assert_eq!(all.open(&ticket, now), Err(ConsoleError::TicketExpired));
+        assert_eq!(
+            all.open(&ticket, now),
+            Err(ConsoleRequestRejection::TicketExpired)
+        );
         assert_eq!(
             all.open(&late, now + TICKET_TTL),
-            Err(ConsoleError::TicketExpired)
+            Err(ConsoleRequestRejection::TicketExpired)
         );
         assert_eq!(all.access_key(&session, now).unwrap(), "key");
         assert!(all.access_key(&session, now + SESSION_TTL).is_err());

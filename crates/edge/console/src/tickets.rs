@@ -5,11 +5,11 @@ use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use quorate_wire::access::{
-    ApiOperation, AuditCategory, ContextDepth, RequiredPermission, RequiredPermissions,
+use quorate_wire::call_permissions::{
+    AuditCategory, AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
 };
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{ApiResponseFuture, AwsService, VerifiedCall};
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 use quorate_wire::sigv4::session_token;
 
 use crate::console::{Console, VIEW, json_answer};
@@ -32,11 +32,18 @@ impl AwsService for Console {
         SIGNING_NAME
     }
 
-    fn operation(&self, _: &VerifiedCall) -> Option<ApiOperation> {
-        Some(ApiOperation::new("ConsoleLogin", AuditCategory::DataRead))
+    fn operation(&self, _: &AuthenticatedApiCall) -> Option<AuditedOperation> {
+        Some(AuditedOperation::new(
+            "ConsoleLogin",
+            AuditCategory::DataRead,
+        ))
     }
 
-    fn needs<'a>(&'a self, _: &'a VerifiedCall, _: ContextDepth) -> RequiredPermissions<'a> {
+    fn needs<'a>(
+        &'a self,
+        _: &'a AuthenticatedApiCall,
+        _: RequiredContextLevel,
+    ) -> PermissionsFuture<'a> {
         Box::pin(async {
             Ok(vec![RequiredPermission::new(
                 format!("quorate:{VIEW}"),
@@ -45,7 +52,7 @@ impl AwsService for Console {
         })
     }
 
-    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
+    fn call(&self, call: AuthenticatedApiCall) -> ApiResponseFuture<'_> {
         let ticket = LoginTicket {
             ticket: self
                 .issue_ticket((call.access_key, session_token(&call.target, &call.headers))),
@@ -54,7 +61,7 @@ impl AwsService for Console {
         Box::pin(std::future::ready(json_answer(StatusCode::OK, &ticket)))
     }
 
-    fn refuse(&self, _: &str, error: &FrontDoorError) -> Response<Bytes> {
+    fn refuse(&self, _: &str, error: &ApiListenerError) -> Response<Bytes> {
         let body = json!({"__type": error.code, "message": error.message});
         json_answer(error.status, &body)
     }

@@ -14,4 +14,4 @@ mod syn_mirror;
 mod table;
 
 pub use firewall::{Firewall, PortRule, PortRules};
-pub use syn_mirror::{MIRRORED_TYPE, MirroredLink, SynMirror};
+pub use syn_mirror::{MIRRORED_TYPE, SynMirror, SynMirroredLink};

@@ -29,7 +29,7 @@ const ETHERNET_HEADER_BYTES: u32 = 14;
 
 /// The connections that arrive on one link, and the hosts that get copies.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MirroredLink {
+pub struct SynMirroredLink {
     /// The interface's name.
     pub name: String,
     /// The interface's index.
@@ -45,7 +45,7 @@ pub struct MirroredLink {
 /// Rules that copy SYN packets. They end when this is dropped, but outlive a process that is killed.
 pub struct SynMirror {
     table: NftablesTable,
-    links: Vec<MirroredLink>,
+    links: Vec<SynMirroredLink>,
 }
 
 impl SynMirror {
@@ -64,7 +64,7 @@ impl SynMirror {
     ///
     /// # Errors
     /// The kernel's error, as without `CAP_NET_ADMIN` or `nft_dup_netdev`. The next call tries again.
-    pub fn apply(&mut self, links: Vec<MirroredLink>) -> io::Result<()> {
+    pub fn apply(&mut self, links: Vec<SynMirroredLink>) -> io::Result<()> {
         let content = Vec::from_iter(
             links
                 .iter()
@@ -86,7 +86,7 @@ impl Drop for SynMirror {
     }
 }
 
-fn changes_for(table: &str, link: &MirroredLink) -> Vec<NfTablesMessage> {
+fn changes_for(table: &str, link: &SynMirroredLink) -> Vec<NfTablesMessage> {
     let name = format!("link-{}", link.index);
     let hook = vec![
         Hook::Number(HookNumber::Dev(DevHookNumber::Ingress)),
@@ -127,7 +127,7 @@ fn opens_to(network: &IpNet) -> Vec<Expressions> {
 }
 
 /// Sends the frame out again with another Ethernet header, and puts its own header back.
-fn copy(link: &MirroredLink, to: [u8; 6]) -> Vec<Expressions> {
+fn copy(link: &SynMirroredLink, to: [u8; 6]) -> Vec<Expressions> {
     let header = |register: Payload| {
         Expressions::Payload(vec![
             register,

@@ -4,9 +4,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_control::{Catalog, Txn, key_of};
-use quorate_network::{AddressAllocator, ApiAddress, RegionHosts};
+use quorate_network::{AddressAllocator, ApiAddress, RegionHostSettings};
 
-use crate::probe::probe;
+use crate::address_conflict_probe::probe;
 
 const AT_ONCE: usize = 4;
 const RETRY: Duration = Duration::from_secs(1);
@@ -15,7 +15,7 @@ const RETRY_SEARCH: Duration = Duration::from_secs(10);
 
 /// Runs until the future is dropped. Every node that can hold addresses does this, and the first commit wins.
 pub(crate) async fn choose_api_address(catalog: Catalog) {
-    let keys = [RegionHosts::keys(), vec![key_of::<ApiAddress>("")]].concat();
+    let keys = [RegionHostSettings::keys(), vec![key_of::<ApiAddress>("")]].concat();
     let mut changes = catalog.view().watch(&keys);
     loop {
         changes.mark_unchanged();
@@ -35,7 +35,7 @@ async fn choose(
     catalog: &Catalog,
 ) -> Result<Option<Duration>, Box<dyn std::error::Error + Send + Sync>> {
     let view = catalog.view();
-    let mut pool = RegionHosts::read(view)?.pool();
+    let mut pool = RegionHostSettings::read(view)?.pool();
     if pool.is_empty() || view.read::<ApiAddress>(ApiAddress::ID)?.is_some() {
         return Ok(None);
     }

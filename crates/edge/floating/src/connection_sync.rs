@@ -11,15 +11,15 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep_until};
 
 use quorate_base::NodeId;
-use quorate_firewall::{MirroredLink, SynMirror};
-use quorate_network::{AddressRange, MIRROR_WARNING, RegionHosts};
+use quorate_firewall::{SynMirror, SynMirroredLink};
+use quorate_network::{AddressRange, MIRROR_WARNING, RegionHostSettings};
 use quorate_region::transport::{RpcError, RpcRouter};
 use quorate_steering::all_connections;
 
-use crate::connections::{ConnectionList, TcpFlow};
-use crate::driver::AddressDriverConfig;
+use crate::driver::FloatingDriverConfig;
 use crate::frames::MacAddress;
 use crate::links::HostLinks;
+use crate::peer_connections::{ConnectionList, TcpFlow};
 use crate::tickle_acks::TickleAckSender;
 
 const METHOD: &str = "addresses.connections";
@@ -53,7 +53,7 @@ pub(crate) fn route(tickler: TickleAckSender, ranges: Vec<AddressRange>, router:
 }
 
 /// Runs until the future is dropped. A host that does not answer holds up no other, and the next list makes up for a lost one.
-pub(crate) async fn inform_peers(config: AddressDriverConfig, tickler: TickleAckSender) {
+pub(crate) async fn inform_peers(config: FloatingDriverConfig, tickler: TickleAckSender) {
     let mut peers = ConnectionListSender {
         config,
         tickler,
@@ -62,7 +62,11 @@ pub(crate) async fn inform_peers(config: AddressDriverConfig, tickler: TickleAck
         mirror: None,
     };
     let mut taken = peers.tickler.watch_taken();
-    let mut hosts = peers.config.catalog.view().watch(&RegionHosts::keys());
+    let mut hosts = peers
+        .config
+        .catalog
+        .view()
+        .watch(&RegionHostSettings::keys());
     loop {
         if let Err(error) = peers.send_lists().await {
             tracing::warn!(%error, "the other hosts get no list of this one's connections");
@@ -80,7 +84,7 @@ pub(crate) async fn inform_peers(config: AddressDriverConfig, tickler: TickleAck
 }
 
 struct ConnectionListSender {
-    config: AddressDriverConfig,
+    config: FloatingDriverConfig,
     tickler: TickleAckSender,
     calls: JoinSet<(NodeId, Result<ConnectionListReply, RpcError>)>,
     /// The hardware addresses that each other host has last reported.
@@ -90,7 +94,8 @@ struct ConnectionListSender {
 
 impl ConnectionListSender {
     async fn send_lists(&mut self) -> io::Result<()> {
-        let hosts = RegionHosts::read(self.config.catalog.view()).map_err(io::Error::other)?;
+        let hosts =
+            RegionHostSettings::read(self.config.catalog.view()).map_err(io::Error::other)?;
         let others = hosts
             .floating_nodes()
             .filter(|(node, _)| **node != self.config.node);
@@ -128,10 +133,10 @@ impl ConnectionListSender {
     }
 
     async fn update_mirror(&mut self) -> io::Result<()> {
-        let mut links: BTreeMap<usize, MirroredLink> = BTreeMap::new();
+        let mut links: BTreeMap<usize, SynMirroredLink> = BTreeMap::new();
         for (range, link) in HostLinks::read()?.of_ranges(&self.config.ranges) {
             let index = link.address.ifindex();
-            let mirrored = links.entry(index).or_insert(MirroredLink {
+            let mirrored = links.entry(index).or_insert(SynMirroredLink {
                 name: link.name.clone(),
                 index: u32::try_from(index).map_err(io::Error::other)?,
                 mac: link.mac.0,

@@ -25,22 +25,22 @@ const CLONE_DEVICE: &str = "/dev/net/tun";
 /// The kernel puts the first free number in.
 const NAME: &[u8] = b"quorate%d";
 
-pub(crate) struct AddressDevice {
+pub(crate) struct FloatingAddressTunDevice {
     _file: File,
     index: u32,
     netlink: Socket,
 }
 
-impl AddressDevice {
+impl FloatingAddressTunDevice {
     /// Creates the device. That needs `CAP_NET_ADMIN`.
-    pub(crate) fn create() -> io::Result<AddressDevice> {
+    pub(crate) fn create() -> io::Result<FloatingAddressTunDevice> {
         let file = File::options().read(true).write(true).open(CLONE_DEVICE);
         let file =
             file.map_err(|error| io::Error::new(error.kind(), format!("{CLONE_DEVICE}: {error}")))?;
         let name = attach(&file)?;
         let netlink = Socket::new(NETLINK_ROUTE)?;
         netlink.bind_auto()?;
-        let device = AddressDevice {
+        let device = FloatingAddressTunDevice {
             _file: file,
             index: nix::net::if_::if_nametoindex(name.as_c_str())?,
             netlink,

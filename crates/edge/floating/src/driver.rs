@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use quorate_base::NodeId;
-use quorate_control::{Catalog, CatalogError, Endpoint, Lease, key_of};
+use quorate_control::{Catalog, CatalogError, Endpoint, NodeLeaseHandle, key_of};
 use quorate_network::{
     ADDRESSES_WARNING, AddressRange, AddressReport, ApiAddress, FloatingAddress,
 };
@@ -21,12 +21,12 @@ use quorate_region::transport::{RpcClient, RpcRouter};
 use quorate_steering::listening_addresses;
 
 use self::held_addresses::HeldAddresses;
+use crate::address_conflict_probe::{self, NO_LINK, lacks_device, lacks_sockets};
 use crate::api_address::choose_api_address;
 use crate::connection_sync;
-use crate::device::AddressDevice;
+use crate::device::FloatingAddressTunDevice;
 use crate::links::HostLinks;
-use crate::probe::{self, NO_LINK, lacks_device, lacks_sockets};
-use crate::readiness::{AddressPorts, AddressReadiness};
+use crate::readiness::{FloatingAddressPorts, HostServingReadiness};
 use crate::sockets::{FrameSocket, NeighbourSockets};
 use crate::tickle_acks::TickleAckSender;
 
@@ -37,7 +37,7 @@ const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
 /// The node's parts that the driver works with.
 #[derive(Clone)]
-pub struct AddressDriverConfig {
+pub struct FloatingDriverConfig {
     /// This node.
     pub node: NodeId,
     /// The configured floating addresses. The node holds no others, whatever the catalog says.
@@ -49,7 +49,7 @@ pub struct AddressDriverConfig {
     /// The region's catalog.
     pub catalog: Catalog,
     /// The node's lease, which also carries its reports.
-    pub lease: Lease,
+    pub lease: NodeLeaseHandle,
     /// The length of that lease.
     pub lease_length: Duration,
     /// The client for the other nodes.
@@ -59,18 +59,18 @@ pub struct AddressDriverConfig {
 }
 
 /// Holds the floating addresses that the catalog gives to a node.
-pub struct AddressDriver {
-    config: AddressDriverConfig,
+pub struct FloatingAddressDriver {
+    config: FloatingDriverConfig,
     tickler: TickleAckSender,
 }
 
-impl AddressDriver {
+impl FloatingAddressDriver {
     /// Creates the driver, and registers its calls.
-    pub fn new(config: AddressDriverConfig, router: &mut RpcRouter) -> AddressDriver {
+    pub fn new(config: FloatingDriverConfig, router: &mut RpcRouter) -> FloatingAddressDriver {
         let tickler = TickleAckSender::default();
         connection_sync::route(tickler.clone(), config.ranges.clone(), router);
-        probe::route(router);
-        AddressDriver { config, tickler }
+        address_conflict_probe::route(router);
+        FloatingAddressDriver { config, tickler }
     }
 
     /// Runs until the future is dropped, which removes all addresses. It blocks its thread in short system calls.
@@ -91,7 +91,7 @@ impl AddressDriver {
 
     async fn hold_addresses(&self) -> Result<!, String> {
         let config = &self.config;
-        let device = AddressDevice::create().map_err(|error| lacks_device(&error))?;
+        let device = FloatingAddressTunDevice::create().map_err(|error| lacks_device(&error))?;
         let neighbours =
             NeighbourSockets::open(config.pool.iter()).map_err(|error| lacks_sockets(&error))?;
         let mirrored = FrameSocket::for_mirrored().map_err(|error| lacks_sockets(&error))?;
@@ -102,13 +102,13 @@ impl AddressDriver {
             self.tickler.clone(),
         ));
         tasks.spawn(choose_api_address(config.catalog.clone()));
-        let mut state = DriverState {
+        let mut state = FloatingDriverState {
             config,
             tickler: &self.tickler,
             holdings: HeldAddresses::new(config, &self.tickler, device, &neighbours),
             links: HostLinks::default(),
             used: BTreeMap::new(),
-            readiness: AddressReadiness::default(),
+            readiness: HostServingReadiness::default(),
             report: None,
         };
         let Err(error) = state.follow(&neighbours).await;
@@ -116,19 +116,19 @@ impl AddressDriver {
     }
 }
 
-struct DriverState<'a> {
-    config: &'a AddressDriverConfig,
+struct FloatingDriverState<'a> {
+    config: &'a FloatingDriverConfig,
     tickler: &'a TickleAckSender,
     holdings: HeldAddresses<'a>,
     links: HostLinks,
     /// The addresses of the pool that are in use.
-    used: BTreeMap<IpAddr, AddressPorts>,
-    readiness: AddressReadiness,
+    used: BTreeMap<IpAddr, FloatingAddressPorts>,
+    readiness: HostServingReadiness,
     /// The last report that the node's session was given.
     report: Option<AddressReport>,
 }
 
-impl DriverState<'_> {
+impl FloatingDriverState<'_> {
     async fn follow(&mut self, neighbours: &NeighbourSockets) -> io::Result<!> {
         let config = self.config;
         let view = config.catalog.view();

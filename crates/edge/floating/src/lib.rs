@@ -7,18 +7,18 @@
 //! - The device ends with the process, and an address on it ends with the node's lease. The kernel sees to both.
 //! - No address is taken while another machine answers at it.
 
+mod address_conflict_probe;
 mod api_address;
 mod connection_sync;
-mod connections;
 mod device;
 mod driver;
 mod frames;
 mod links;
-mod probe;
+mod peer_connections;
 mod readiness;
 mod sockets;
 mod tenure;
 mod tickle_acks;
 
-pub use driver::{AddressDriver, AddressDriverConfig};
-pub use probe::{check_host, find_answering, find_occupied};
+pub use address_conflict_probe::{check_host, find_answering, find_occupied};
+pub use driver::{FloatingAddressDriver, FloatingDriverConfig};

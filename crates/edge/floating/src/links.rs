@@ -14,7 +14,7 @@ use crate::frames::MacAddress;
 
 /// A network interface on which neighbours are found by ARP and neighbour discovery.
 #[derive(Debug, Clone)]
-pub(crate) struct EthernetLink {
+pub(crate) struct EthernetInterface {
     pub(crate) name: String,
     /// The interface, in the form that packet sockets take.
     pub(crate) address: LinkAddr,
@@ -27,7 +27,7 @@ pub(crate) struct EthernetLink {
 
 /// A snapshot of this host's links.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct HostLinks(Vec<EthernetLink>);
+pub(crate) struct HostLinks(Vec<EthernetInterface>);
 
 impl HostLinks {
     pub(crate) fn read() -> io::Result<HostLinks> {
@@ -49,7 +49,7 @@ impl HostLinks {
                 IpNet::with_netmask(ip_of(it.address?)?, ip_of(it.netmask?)?).ok()
             });
             links.extend(address.addr().map(|mac| {
-                EthernetLink {
+                EthernetInterface {
                     name: entry.interface_name.clone(),
                     address: *address,
                     mac: MacAddress(mac),
@@ -64,7 +64,7 @@ impl HostLinks {
     }
 
     /// The link whose network has room for `address`. None for one of the links' own addresses, or a network's first or last.
-    pub(crate) fn of(&self, address: IpAddr) -> Option<&EthernetLink> {
+    pub(crate) fn of(&self, address: IpAddr) -> Option<&EthernetInterface> {
         let mut networks = self.0.iter().flat_map(|link| &link.networks);
         if networks.any(|it| it.addr() == address) {
             return None;
@@ -72,7 +72,7 @@ impl HostLinks {
         let has = |it: &&IpNet| {
             it.contains(&address) && ![it.network(), it.broadcast()].contains(&address)
         };
-        let fit = |link: &EthernetLink| {
+        let fit = |link: &EthernetInterface| {
             link.networks
                 .iter()
                 .filter(has)
@@ -87,7 +87,7 @@ impl HostLinks {
     pub(crate) fn of_ranges<'a>(
         &'a self,
         ranges: &'a [AddressRange],
-    ) -> impl Iterator<Item = (AddressRange, &'a EthernetLink)> {
+    ) -> impl Iterator<Item = (AddressRange, &'a EthernetInterface)> {
         let link = |range: &AddressRange| range.addresses().find_map(|it| self.of(it));
         ranges
             .iter()
@@ -100,7 +100,7 @@ impl HostLinks {
     }
 }
 
-impl EthernetLink {
+impl EthernetInterface {
     /// Whether the kernel answers ARP requests on this link for an address of another interface (`arp_ignore` in ip-sysctl).
     pub(crate) fn kernel_answers_arp(&self) -> bool {
         let setting = |name: &str| {

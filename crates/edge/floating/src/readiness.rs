@@ -13,12 +13,12 @@ const GRACE: Duration = Duration::from_secs(1);
 
 /// The ports at which one floating address is in use.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct AddressPorts {
+pub(crate) struct FloatingAddressPorts {
     pub(crate) endpoints: BTreeSet<u16>,
     pub(crate) api: Option<u16>,
 }
 
-impl AddressPorts {
+impl FloatingAddressPorts {
     pub(crate) fn all(&self) -> BTreeSet<u16> {
         self.endpoints.iter().copied().chain(self.api).collect()
     }
@@ -37,16 +37,16 @@ impl AddressPorts {
 }
 
 #[derive(Default)]
-pub(crate) struct AddressReadiness {
+pub(crate) struct HostServingReadiness {
     ready: BTreeSet<IpAddr>,
     /// The addresses that lack a listener, each with the port and since when.
     lacking: BTreeMap<IpAddr, (u16, Instant)>,
 }
 
-impl AddressReadiness {
+impl HostServingReadiness {
     pub(crate) fn update(
         &mut self,
-        used: &BTreeMap<IpAddr, AddressPorts>,
+        used: &BTreeMap<IpAddr, FloatingAddressPorts>,
         links: &HostLinks,
         listeners: &HashSet<SocketAddr>,
         now: Instant,

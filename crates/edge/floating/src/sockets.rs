@@ -12,7 +12,7 @@ use tokio::io::unix::AsyncFd;
 use quorate_firewall::MIRRORED_TYPE;
 
 use crate::frames::{self, ReceivedFrame};
-use crate::links::EthernetLink;
+use crate::links::EthernetInterface;
 
 /// More than any frame that passes the filters.
 const FRAME_BYTES: usize = 2_048;
@@ -55,7 +55,7 @@ impl FrameSocket {
         Ok(FrameSocket(socket))
     }
 
-    pub(crate) fn send(&self, link: &EthernetLink, frame: &[u8]) -> io::Result<()> {
+    pub(crate) fn send(&self, link: &EthernetInterface, frame: &[u8]) -> io::Result<()> {
         sendto(self.0.as_raw_fd(), frame, &link.address, MsgFlags::empty())?;
         Ok(())
     }
@@ -120,7 +120,7 @@ impl NeighbourSockets {
     }
 
     /// Sends a whole Ethernet frame, of either family.
-    pub(crate) fn send(&self, link: &EthernetLink, frame: &[u8]) -> io::Result<()> {
+    pub(crate) fn send(&self, link: &EthernetInterface, frame: &[u8]) -> io::Result<()> {
         let socket = self.v4.as_ref().or(self.v6.as_ref());
         socket.ok_or(io::ErrorKind::NotConnected)?.send(link, frame)
     }

@@ -38,7 +38,7 @@ pub(crate) struct TenureConditions {
 
 /// A step for the driver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TenureEffect {
+pub(crate) enum AddressTenureAction {
     Probe,
     /// Adds the address, announces it, and tickles the former holder's clients.
     Take,
@@ -135,7 +135,7 @@ impl AddressTenure {
         &mut self,
         now: Instant,
         conditions: TenureConditions,
-    ) -> Option<TenureEffect> {
+    ) -> Option<AddressTenureAction> {
         self.has_yielded &= !conditions.has_lease;
         let is_entitled = conditions.has_lease || (conditions.is_pinned && !self.has_yielded);
         if !is_entitled || !conditions.has_link || conditions.is_releasing {
@@ -143,7 +143,7 @@ impl AddressTenure {
             self.phase = TenurePhase::Suspended {
                 is_ours: self.is_ours(),
             };
-            return was_holding.then_some(TenureEffect::Remove);
+            return was_holding.then_some(AddressTenureAction::Remove);
         }
         match self.phase {
             // A lease shows that the record is current, and so that no other node has had the address meanwhile.
@@ -160,27 +160,27 @@ impl AddressTenure {
             TenurePhase::Holding { announced } => {
                 self.hold(now, announced + 1);
                 Some(if announced + 1 < ANNOUNCE_AFTER_MS.len() {
-                    TenureEffect::Announce
+                    AddressTenureAction::Announce
                 } else {
-                    TenureEffect::Check
+                    AddressTenureAction::Check
                 })
             }
         }
     }
 
-    fn probe(&mut self, now: Instant, unanswered: u32, since: Instant) -> TenureEffect {
+    fn probe(&mut self, now: Instant, unanswered: u32, since: Instant) -> AddressTenureAction {
         self.phase = TenurePhase::Probing {
             unanswered: unanswered + 1,
             since,
         };
         self.due = now + PROBE_EVERY;
-        TenureEffect::Probe
+        AddressTenureAction::Probe
     }
 
-    fn take(&mut self, now: Instant) -> TenureEffect {
+    fn take(&mut self, now: Instant) -> AddressTenureAction {
         self.rival = None;
         self.hold(now, 0);
-        TenureEffect::Take
+        AddressTenureAction::Take
     }
 
     fn hold(&mut self, now: Instant, announced: usize) {
@@ -194,7 +194,7 @@ impl AddressTenure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use TenureEffect::{Announce, Check, Probe, Remove, Take};
+    use AddressTenureAction::{Announce, Check, Probe, Remove, Take};
 
     const OTHER: MacAddress = MacAddress([2; 6]);
     const LEASED: TenureConditions = TenureConditions {
@@ -226,7 +226,7 @@ mod tests {
             ms: u64,
             conditions: TenureConditions,
             rival: Option<MacAddress>,
-        ) -> Vec<TenureEffect> {
+        ) -> Vec<AddressTenureAction> {
             let mut effects = Vec::new();
             for _ in 0..ms {
                 let effect = self.0.step(self.1, conditions);

@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::connection_sync::list_connections;
-use crate::connections::{ConnectionList, ConnectionTable, TcpFlow};
 use crate::frames::{self, ReceivedFrame, TickleKind};
+use crate::peer_connections::{ConnectionList, PeerConnectionTable, TcpFlow};
 use crate::sockets::FrameSocket;
 
 /// The first pause between two tickles. It doubles: a client answers two a second at most, and may be cut off for long.
@@ -35,7 +35,7 @@ pub(crate) struct TickleAckSender {
 
 #[derive(Default)]
 struct TickleAckState {
-    table: ConnectionTable,
+    table: PeerConnectionTable,
     /// The ports of the floating addresses that are in use.
     ports: BTreeMap<IpAddr, BTreeSet<u16>>,
     /// The addresses that this node holds, each with its tenure's number and its tickling tasks.

@@ -6,7 +6,7 @@ use anyhow::{Context, bail, ensure};
 
 use quorate_base::{AccountId, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Txn};
-use quorate_iam::AccessKeyRecord;
+use quorate_iam::AdminAccessKeyRecord;
 
 use crate::layout::InitialAccessKey;
 
@@ -28,8 +28,8 @@ pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<InitialAccessKey>> {
         KEY_VARIABLES.map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()));
     let (id, secret) = match (file, variables) {
         (Some(file), _) => {
-            let key =
-                quorate_archive::Credentials::load_file(file).context("cannot use --key-file")?;
+            let key = quorate_archive::AwsSigningCredentials::load_file(file)
+                .context("cannot use --key-file")?;
             (key.access_key_id, key.secret_access_key)
         }
         (None, [Some(id), Some(secret)]) => (id, secret),
@@ -63,17 +63,17 @@ pub async fn store(
     credentials: &InitialAccessKey,
     account: &AccountId,
 ) -> Result<(), CatalogError> {
-    let record = AccessKeyRecord {
+    let record = AdminAccessKeyRecord {
         secret: credentials.secret_access_key.clone(),
         account: account.clone(),
         created_at: UnixMillis::now(),
     };
     let id = &credentials.access_key_id;
-    let txn = match catalog.read::<AccessKeyRecord>(id).await? {
+    let txn = match catalog.read::<AdminAccessKeyRecord>(id).await? {
         Some(stored) if stored.record.secret == record.secret => return Ok(()),
         Some(stored) => Txn::new().replace(
             &stored,
-            &AccessKeyRecord {
+            &AdminAccessKeyRecord {
                 secret: record.secret,
                 ..stored.record.clone()
             },

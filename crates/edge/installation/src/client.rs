@@ -13,7 +13,9 @@ use serde_json::Value;
 use tokio::net::TcpStream;
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_wire::sigv4::{CredentialScope, RequestTime, SecretAccessKey, SignedRequest, sign};
+use quorate_wire::sigv4::{
+    CredentialScope, SecretAccessKey, SignatureTimestamp, SignedRequest, sign,
+};
 
 use crate::layout::{DataFolder, InitialAccessKey};
 
@@ -26,27 +28,27 @@ const ANSWER_BYTES_MAX: usize = 8 << 20;
 pub type ApiConnection = SendRequest<Full<Bytes>>;
 
 /// One call, ready to be signed.
-pub struct ApiCall {
+pub struct UnsignedApiCall {
     service: &'static str,
     content_type: &'static str,
     target: Option<String>,
     body: String,
 }
 
-impl ApiCall {
+impl UnsignedApiCall {
     /// Builds a call to the RDS API.
-    pub fn rds(action: &str, parameters: &[(&str, &str)]) -> ApiCall {
-        ApiCall::query("rds", "2014-10-31", action, parameters)
+    pub fn rds(action: &str, parameters: &[(&str, &str)]) -> UnsignedApiCall {
+        UnsignedApiCall::query("rds", "2014-10-31", action, parameters)
     }
 
     /// Builds a call to the ElastiCache API.
-    pub fn caches(action: &str, parameters: &[(&str, &str)]) -> ApiCall {
-        ApiCall::query("elasticache", "2015-02-02", action, parameters)
+    pub fn caches(action: &str, parameters: &[(&str, &str)]) -> UnsignedApiCall {
+        UnsignedApiCall::query("elasticache", "2015-02-02", action, parameters)
     }
 
     /// Builds a call to the DynamoDB API.
-    pub fn dynamodb(operation: &str, body: &Value) -> ApiCall {
-        ApiCall {
+    pub fn dynamodb(operation: &str, body: &Value) -> UnsignedApiCall {
+        UnsignedApiCall {
             service: "dynamodb",
             content_type: "application/x-amz-json-1.0",
             target: Some(format!("DynamoDB_20120810.{operation}")),
@@ -55,8 +57,8 @@ impl ApiCall {
     }
 
     /// Builds a call to the Application Auto Scaling API.
-    pub fn scaling(operation: &str, body: &Value) -> ApiCall {
-        ApiCall {
+    pub fn scaling(operation: &str, body: &Value) -> UnsignedApiCall {
+        UnsignedApiCall {
             service: "application-autoscaling",
             content_type: "application/x-amz-json-1.1",
             target: Some(format!("AnyScaleFrontendService.{operation}")),
@@ -65,13 +67,13 @@ impl ApiCall {
     }
 
     /// Builds a call to Secrets Manager's `GetSecretValue` for the secret with this ARN.
-    pub fn secret_value(arn: &str) -> ApiCall {
-        ApiCall::secrets("GetSecretValue", &serde_json::json!({ "SecretId": arn }))
+    pub fn secret_value(arn: &str) -> UnsignedApiCall {
+        UnsignedApiCall::secrets("GetSecretValue", &serde_json::json!({ "SecretId": arn }))
     }
 
     /// Builds a call to the Secrets Manager API.
-    pub fn secrets(operation: &str, body: &Value) -> ApiCall {
-        ApiCall {
+    pub fn secrets(operation: &str, body: &Value) -> UnsignedApiCall {
+        UnsignedApiCall {
             service: "secretsmanager",
             content_type: "application/x-amz-json-1.1",
             target: Some(format!("secretsmanager.{operation}")),
@@ -80,8 +82,8 @@ impl ApiCall {
     }
 
     /// Builds the call that gets a one-time login ticket for the web console.
-    pub fn console_ticket() -> ApiCall {
-        ApiCall {
+    pub fn console_ticket() -> UnsignedApiCall {
+        UnsignedApiCall {
             service: quorate_console::SIGNING_NAME,
             content_type: "application/json",
             target: None,
@@ -94,12 +96,12 @@ impl ApiCall {
         version: &str,
         action: &str,
         parameters: &[(&str, &str)],
-    ) -> ApiCall {
+    ) -> UnsignedApiCall {
         let body = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("Action", action), ("Version", version)])
             .extend_pairs(parameters)
             .finish();
-        ApiCall {
+        UnsignedApiCall {
             service,
             content_type: "application/x-www-form-urlencoded",
             target: None,
@@ -185,25 +187,25 @@ impl ApiClient {
 
     /// Calls an action of RDS.
     pub async fn rds(&self, action: &str, parameters: &[(&str, &str)]) -> anyhow::Result<()> {
-        let answer = self.call(ApiCall::rds(action, parameters)).await;
+        let answer = self.call(UnsignedApiCall::rds(action, parameters)).await;
         answer.map(drop).with_context(|| format!("{action} failed"))
     }
 
     /// Calls an action of ElastiCache.
     pub async fn caches(&self, action: &str, parameters: &[(&str, &str)]) -> anyhow::Result<()> {
-        let answer = self.call(ApiCall::caches(action, parameters)).await;
+        let answer = self.call(UnsignedApiCall::caches(action, parameters)).await;
         answer.map(drop).with_context(|| format!("{action} failed"))
     }
 
     /// Calls an operation of DynamoDB.
     pub async fn dynamodb(&self, operation: &str, body: Value) -> anyhow::Result<Value> {
-        let answer = self.call(ApiCall::dynamodb(operation, &body)).await;
+        let answer = self.call(UnsignedApiCall::dynamodb(operation, &body)).await;
         let answer = answer.with_context(|| format!("{operation} failed"))?;
         Ok(serde_json::from_slice(&answer)?)
     }
 
     /// Makes one call on a connection of its own. The error is a [`ApiRefusal`] if the API gave one.
-    pub async fn call(&self, call: ApiCall) -> anyhow::Result<Bytes> {
+    pub async fn call(&self, call: UnsignedApiCall) -> anyhow::Result<Bytes> {
         let exchange = async { self.send(&mut self.connect().await?, call).await };
         let (status, answer) = tokio::time::timeout(TIMEOUT, exchange)
             .await
@@ -227,7 +229,7 @@ impl ApiClient {
     pub async fn send(
         &self,
         connection: &mut ApiConnection,
-        call: ApiCall,
+        call: UnsignedApiCall,
     ) -> anyhow::Result<(StatusCode, Bytes)> {
         let headers = self.headers(&call)?;
         let mut request = Request::new(Full::new(Bytes::from(call.body)));
@@ -241,8 +243,9 @@ impl ApiClient {
         Ok((status, answer.to_bytes()))
     }
 
-    fn headers(&self, call: &ApiCall) -> anyhow::Result<HeaderMap> {
-        let now = RequestTime::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1_000)?);
+    fn headers(&self, call: &UnsignedApiCall) -> anyhow::Result<HeaderMap> {
+        let now =
+            SignatureTimestamp::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1_000)?);
         let text = HeaderValue::from_str;
         let mut headers = HeaderMap::new();
         headers.insert(header::HOST, text(&self.api.to_string())?);
@@ -288,7 +291,7 @@ mod tests {
 
     #[test]
     fn a_value_cannot_add_parameters() {
-        let call = ApiCall::rds("A", &[("Name", "x&Action=B")]);
+        let call = UnsignedApiCall::rds("A", &[("Name", "x&Action=B")]);
         assert!(call.body.ends_with("&Name=x%26Action%3DB"), "{}", call.body);
     }
 }

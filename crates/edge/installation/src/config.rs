@@ -12,15 +12,15 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use quorate_archive::ArchiveConfig;
-use quorate_base::BackupWindowHour;
+use quorate_base::DefaultBackupWindowHour;
 use quorate_base::{AccountId, RegionName};
-use quorate_control::{EndpointHost, LeaseConfig, name_patterns};
+use quorate_control::{EndpointHostPolicy, LeaseConfig, name_patterns};
 use quorate_dynamodb::routing::EventualReadPolicy;
 use quorate_network::AddressRange;
-use quorate_rds::decide::storage::StorageAutoscalingRules;
+use quorate_rds::decide::storage::StorageAutoscalingTiming;
 
-use crate::data_key::KeySource;
-use crate::forward::ForwardingRule;
+use crate::data_key::RootKeySource;
+use crate::forwarding_settings::ForwardedServiceEndpoint;
 
 const ENDPOINT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const ENDPOINT_PORTS: (u16, u16) = (15_432, 16_431);
@@ -32,7 +32,7 @@ const OWN_ADDRESSES: AddressRange = AddressRange::v4([127, 77, 0, 0], 24);
 /// All of Quorate's configuration settings. Each has a default, so the file needs to name only those that differ.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Config {
+pub struct InstallationConfig {
     /// The account that owns all resources: twelve digits.
     pub account_id: AccountId,
     /// Where the API listens.
@@ -77,7 +77,7 @@ pub struct Config {
     pub nearest_versions: bool,
     /// Whether policies are enforced, only logged, or off. They are enforced by default, except in test mode.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub policies: Option<quorate_iam::PolicyEnforcement>,
+    pub policies: Option<quorate_iam::PolicyEnforcementMode>,
     /// Whether Quorate serves the IAM API itself, even if `forward` has an upstream endpoint for it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub own_iam: bool,
@@ -119,7 +119,7 @@ pub struct Config {
     /// How long a standby's zone may be down before the standby is rebuilt in another zone.
     pub standby_replace_after_ms: u64,
     /// The hour at which the default backup window begins. The default maintenance window begins an hour later on Sunday.
-    pub window_hour_utc: BackupWindowHour,
+    pub window_hour_utc: DefaultBackupWindowHour,
     /// Whether connections reach databases on the gateway's own host without the relay, if the kernel's BPF steering is available.
     pub direct_connections: bool,
     /// The address of the DNS server for endpoint names, on UDP and TCP.
@@ -139,7 +139,7 @@ pub struct Config {
     /// How long a node may be down before its replicas of DynamoDB partitions are rebuilt on other nodes.
     pub dynamodb_replace_after_ms: u64,
     /// The replicas that serve DynamoDB's eventual reads.
-    pub(crate) dynamodb_eventual_reads: DynamoDbReads,
+    pub(crate) dynamodb_eventual_reads: EventualReadSetting,
     /// Artificial lag of DynamoDB's followers and GSIs, to test an application against stale reads.
     pub dynamodb_eventual_delay_ms: u64,
     /// How long DynamoDB's streams keep their records.
@@ -150,9 +150,9 @@ pub struct Config {
     pub scrub_every_ms: u64,
     /// The source of this host's root key, which encrypts its nodes' data keys. Without one, a node's data key is stored
     /// unencrypted in its folder.
-    pub root_key: Option<KeySource>,
+    pub root_key: Option<RootKeySource>,
     /// The previous root key, needed for one start to rotate to `root_key`.
-    pub former_root_key: Option<KeySource>,
+    pub former_root_key: Option<RootKeySource>,
     /// How long a node may be down before the cache nodes that it runs are rebuilt elsewhere.
     pub cache_replace_after_ms: u64,
     /// How long a node may be down before its segments of Aurora's volumes, and its readers, are rebuilt on other nodes.
@@ -194,7 +194,7 @@ pub struct Config {
     pub alarm_webhooks: BTreeMap<String, String>,
     /// The external endpoints to which other AWS services are forwarded, by SigV4 signing name; `default` stands for all the rest.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub forward: BTreeMap<String, ForwardingRule>,
+    pub forward: BTreeMap<String, ForwardedServiceEndpoint>,
     /// Whether this is test mode. Only the command line can ask for that.
     #[serde(skip)]
     pub is_for_tests: bool,
@@ -212,18 +212,18 @@ pub struct Config {
 /// The replicas that serve DynamoDB's eventual reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum DynamoDbReads {
+pub enum EventualReadSetting {
     /// Any replica serves eventual reads, but the leader serves items that were just written through the same gateway.
     Near,
     /// The partition's leader serves eventual reads, as long as it answers.
     Leader,
 }
 
-impl Default for Config {
-    fn default() -> Config {
+impl Default for InstallationConfig {
+    fn default() -> InstallationConfig {
         let lease = LeaseConfig::default();
-        let growth = StorageAutoscalingRules::default();
-        Config {
+        let growth = StorageAutoscalingTiming::default();
+        InstallationConfig {
             account_id: AccountId::default(),
             api: SocketAddr::from((Ipv4Addr::LOCALHOST, 4566)),
             tls_certificate: None,
@@ -252,13 +252,13 @@ impl Default for Config {
             margin_ms: lease.margin_ms,
             standby_loss_ms: 1_500,
             standby_replace_after_ms: 60_000,
-            window_hour_utc: BackupWindowHour::default(),
+            window_hour_utc: DefaultBackupWindowHour::default(),
             endpoint_wait_ms: 30_000,
             dynamodb_split_bytes: 1 << 30,
             dynamodb_split_heat_reads: 48_000,
             dynamodb_split_heat_writes: 16_000,
             dynamodb_replace_after_ms: 300_000,
-            dynamodb_eventual_reads: DynamoDbReads::Near,
+            dynamodb_eventual_reads: EventualReadSetting::Near,
             dynamodb_eventual_delay_ms: 0,
             dynamodb_stream_retention_ms: 86_400_000,
             dynamodb_backup_every_ms: 86_400_000,
@@ -300,11 +300,11 @@ impl Default for Config {
     }
 }
 
-impl Config {
+impl InstallationConfig {
     /// Reads and validates the configuration file at `path`. Without a path, returns the defaults.
-    pub fn load(path: Option<&Path>) -> anyhow::Result<Config> {
-        let mut config: Config = match path {
-            None => Config::default(),
+    pub fn load(path: Option<&Path>) -> anyhow::Result<InstallationConfig> {
+        let mut config: InstallationConfig = match path {
+            None => InstallationConfig::default(),
             Some(path) => {
                 let text = std::fs::read_to_string(path)
                     .with_context(|| format!("cannot read the configuration {}", path.display()))?;
@@ -328,10 +328,12 @@ impl Config {
     /// The replicas that serve eventual reads. With artificial replica lag, recently written items are not routed to the leader.
     pub fn eventual_reads(&self) -> EventualReadPolicy {
         match self.dynamodb_eventual_reads {
-            DynamoDbReads::Leader => EventualReadPolicy::Leader,
-            DynamoDbReads::Near if self.dynamodb_eventual_delay_ms > 0 => EventualReadPolicy::Any,
-            DynamoDbReads::Near if self.is_for_tests => EventualReadPolicy::Fresh,
-            DynamoDbReads::Near => EventualReadPolicy::Near,
+            EventualReadSetting::Leader => EventualReadPolicy::Leader,
+            EventualReadSetting::Near if self.dynamodb_eventual_delay_ms > 0 => {
+                EventualReadPolicy::Any
+            }
+            EventualReadSetting::Near if self.is_for_tests => EventualReadPolicy::Fresh,
+            EventualReadSetting::Near => EventualReadPolicy::Near,
         }
     }
 
@@ -375,11 +377,11 @@ impl Config {
     }
 
     /// The host that the API reports for endpoints.
-    pub fn reported_host(&self) -> EndpointHost {
+    pub fn reported_host(&self) -> EndpointHostPolicy {
         match &self.endpoint_host {
-            Some(host) => EndpointHost::Fixed(host.clone()),
-            None if self.is_published => EndpointHost::Called,
-            None => EndpointHost::Own,
+            Some(host) => EndpointHostPolicy::Fixed(host.clone()),
+            None if self.is_published => EndpointHostPolicy::Called,
+            None => EndpointHostPolicy::Own,
         }
     }
 

@@ -4,15 +4,15 @@ use super::*;
 
 #[test]
 fn the_defaults_are_valid_and_can_be_written_as_a_file() {
-    let config = Config::default();
+    let config = InstallationConfig::default();
     config.validate().unwrap();
     let text = toml::to_string(&config).unwrap();
-    assert_eq!(toml::from_str::<Config>(&text).unwrap(), config);
+    assert_eq!(toml::from_str::<InstallationConfig>(&text).unwrap(), config);
 }
 
 #[test]
 fn a_misspelt_setting_is_refused() {
-    assert!(toml::from_str::<Config>("lease_msec = 5").is_err());
+    assert!(toml::from_str::<InstallationConfig>("lease_msec = 5").is_err());
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn endpoints_have_addresses_of_their_own_unless_the_file_says_where_they_are() {
             3,
         ),
     ] {
-        let config: Config = toml::from_str(text).unwrap();
+        let config: InstallationConfig = toml::from_str(text).unwrap();
         config.validate().unwrap();
         let own = config.own_endpoint_addresses();
         assert_eq!(
@@ -38,7 +38,7 @@ fn endpoints_have_addresses_of_their_own_unless_the_file_says_where_they_are() {
         );
         assert_eq!(own.len(), count, "{text}");
     }
-    assert!(toml::from_str::<Config>("endpoint_addresses = ['10.0.0']").is_err());
+    assert!(toml::from_str::<InstallationConfig>("endpoint_addresses = ['10.0.0']").is_err());
 }
 
 #[test]
@@ -50,13 +50,19 @@ fn an_archive_is_a_folder_or_a_bucket() {
         (&format!("{bucket}allow_http = true\n"), true),
         (bucket, false),
     ] {
-        let config: Config = toml::from_str(text).unwrap();
+        let config: InstallationConfig = toml::from_str(text).unwrap();
         assert_eq!(config.validate().is_ok(), is_valid, "{text}");
         let written = toml::to_string(&config).unwrap();
-        assert_eq!(toml::from_str::<Config>(&written).unwrap(), config);
+        assert_eq!(
+            toml::from_str::<InstallationConfig>(&written).unwrap(),
+            config
+        );
     }
     for text in ["[archive]\n", "[archive.s3]\nbucket = 'b'\nsecret = 'x'\n"] {
-        assert!(toml::from_str::<Config>(text).is_err(), "{text}");
+        assert!(
+            toml::from_str::<InstallationConfig>(text).is_err(),
+            "{text}"
+        );
     }
 }
 
@@ -78,7 +84,7 @@ fn numbers_that_cannot_work_are_refused() {
         "dynamodb_split_heat_reads = 9",
         "dynamodb_split_heat_writes = 9",
     ] {
-        let config: Config = toml::from_str(text).unwrap();
+        let config: InstallationConfig = toml::from_str(text).unwrap();
         assert!(config.validate().is_err(), "{text}");
     }
 }

@@ -9,11 +9,11 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 
-use quorate_cipher::{EncryptionMarkerFile, Key};
+use quorate_cipher::{EncryptionKey, EncryptionMarkerFile};
 use quorate_engines::fscrypt::encrypt_folder;
 use quorate_region::write_secret;
 
-use crate::config::Config;
+use crate::config::InstallationConfig;
 
 const FILE: &str = "data.key";
 const WRAPPED: &[u8] = b"quorate-wrapped-key 1\n";
@@ -27,7 +27,7 @@ const COMMAND_TIMEOUT: &str = "60";
 /// Where a root key comes from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum KeySource {
+pub enum RootKeySource {
     /// The root key is read from this file.
     File(PathBuf),
     /// The systemd credential of this name.
@@ -36,18 +36,18 @@ pub enum KeySource {
     Command(Vec<String>),
 }
 
-impl KeySource {
-    fn read(&self) -> anyhow::Result<Key> {
+impl RootKeySource {
+    fn read(&self) -> anyhow::Result<EncryptionKey> {
         match self {
-            KeySource::File(path) => std::fs::File::open(path)
+            RootKeySource::File(path) => std::fs::File::open(path)
                 .map_err(Into::into)
                 .and_then(key_in)
                 .with_context(|| path.display().to_string()),
-            KeySource::Credential(name) => {
+            RootKeySource::Credential(name) => {
                 let folder = std::env::var_os("CREDENTIALS_DIRECTORY").with_context(|| format!("systemd has passed no credentials: the unit needs LoadCredential={name}:FILE"))?;
-                KeySource::File(Path::new(&folder).join(name)).read()
+                RootKeySource::File(Path::new(&folder).join(name)).read()
             }
-            KeySource::Command(words) => {
+            RootKeySource::Command(words) => {
                 let program = words.first().context("the command is empty")?;
                 let mut child = Command::new("timeout")
                     .args(["--kill-after=1", COMMAND_TIMEOUT])
@@ -67,7 +67,7 @@ impl KeySource {
     }
 }
 
-fn key_in(from: impl Read) -> anyhow::Result<Key> {
+fn key_in(from: impl Read) -> anyhow::Result<EncryptionKey> {
     let mut bytes = Vec::new();
     from.take(TEXT_BYTES_MAX).read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).parse()?)
@@ -76,17 +76,17 @@ fn key_in(from: impl Read) -> anyhow::Result<Key> {
 /// The root keys that a configuration names.
 #[derive(Default)]
 pub struct RootKeys {
-    current: Option<Key>,
-    former: Option<Key>,
+    current: Option<EncryptionKey>,
+    former: Option<EncryptionKey>,
 }
 
 impl RootKeys {
     /// Reads the configured root keys. Blocks.
-    pub fn of(config: &Config) -> anyhow::Result<RootKeys> {
-        let read = |source: &Option<KeySource>, setting: &str| {
+    pub fn of(config: &InstallationConfig) -> anyhow::Result<RootKeys> {
+        let read = |source: &Option<RootKeySource>, setting: &str| {
             let key = source
                 .as_ref()
-                .map(KeySource::read)
+                .map(RootKeySource::read)
                 .transpose()
                 .with_context(|| format!("cannot read `{setting}`"))?;
             anyhow::Ok(key.map(|key| key.derive(FOR_DATA_KEYS)))
@@ -103,11 +103,11 @@ impl RootKeys {
     }
 
     /// The data key of a node's folder. It is made if it is missing, and stored again if the root key has changed.
-    pub fn data_key_of(&self, node: &Path) -> anyhow::Result<Key> {
+    pub fn data_key_of(&self, node: &Path) -> anyhow::Result<EncryptionKey> {
         let key = match self.open(node)? {
             Some((key, wrapper)) if wrapper == self.current.as_ref() => return Ok(key),
             Some((key, _)) => key,
-            None => Key::random(),
+            None => EncryptionKey::random(),
         };
         let text = key.reveal().into_bytes();
         let path = node.join(FILE);
@@ -120,7 +120,7 @@ impl RootKeys {
     }
 
     /// Decrypts the stored data key, and returns it with the root key that protects it.
-    fn open(&self, node: &Path) -> anyhow::Result<Option<(Key, Option<&Key>)>> {
+    fn open(&self, node: &Path) -> anyhow::Result<Option<(EncryptionKey, Option<&EncryptionKey>)>> {
         let path = node.join(FILE);
         let file = path.display();
         let stored = match std::fs::read(&path) {
@@ -160,7 +160,7 @@ impl RootKeys {
 
 /// Has the file system encrypt the empty folder of a node's tables, or unlock it. This hides key attributes, which the store
 /// cannot encrypt. A folder that has plain files, or whose file system cannot encrypt, stays as it is.
-pub fn unlock_tables(folder: &Path, data_key: &Key) -> anyhow::Result<()> {
+pub fn unlock_tables(folder: &Path, data_key: &EncryptionKey) -> anyhow::Result<()> {
     match encrypt_folder(folder, &data_key.derive_wide(FOR_TABLES)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         encrypted => encrypted
@@ -182,7 +182,12 @@ mod tests {
     fn a_data_key_outlasts_every_change_of_the_root_key() {
         let folder = tempfile::tempdir().unwrap();
         let node = folder.path();
-        let roots = [None, Some(Key::random()), Some(Key::random()), None];
+        let roots = [
+            None,
+            Some(EncryptionKey::random()),
+            Some(EncryptionKey::random()),
+            None,
+        ];
         let key = RootKeys::default().data_key_of(node).unwrap();
         for [former, current] in roots.array_windows().cloned() {
             let alone = RootKeys {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::Arn;
 use quorate_gateway::forward::DEFAULT;
 
-use crate::config::Config;
+use crate::config::InstallationConfig;
 
 /// The destination of a resource's events or logs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,15 +23,15 @@ pub enum DeliveryDestination {
 
 /// The names of a gateway's webhooks and forwarded services.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DeliveryTargets {
+pub struct ConfiguredReceivers {
     webhooks: BTreeSet<String>,
     forwarded: BTreeSet<String>,
 }
 
-impl DeliveryTargets {
+impl ConfiguredReceivers {
     /// Lists the webhooks and forwarded services to which a gateway with this configuration can send events and logs.
-    pub fn of(config: &Config) -> DeliveryTargets {
-        DeliveryTargets {
+    pub fn of(config: &InstallationConfig) -> ConfiguredReceivers {
+        ConfiguredReceivers {
             webhooks: config.alarm_webhooks.keys().cloned().collect(),
             forwarded: config.forward.keys().cloned().collect(),
         }
@@ -75,7 +75,7 @@ mod tests {
             (None, Some("logs"), [false, false, false, true, false]),
             (None, Some("default"), [true, true, false, true, true]),
         ] {
-            let receivers = DeliveryTargets {
+            let receivers = ConfiguredReceivers {
                 webhooks: webhook.into_iter().map(String::from).collect(),
                 forwarded: forwarded.into_iter().map(String::from).collect(),
             };

@@ -50,7 +50,7 @@ pub struct InitialAccessKey {
 
 /// The record of a running `quorate up` or `quorate gateway`: its PID and addresses, for other commands to find it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct RunningProcess {
+pub struct RunningProcessRecord {
     /// The PID of the `quorate up` or `quorate gateway` process.
     pub pid: u32,
     /// Where its API listens.
@@ -74,14 +74,14 @@ pub struct RunningProcess {
     pub tls: crate::tls::ApiTlsSettings,
     /// The webhooks and forwarded services to which this gateway can deliver events and logs.
     #[serde(default)]
-    pub receivers: crate::delivery_targets::DeliveryTargets,
+    pub receivers: crate::delivery_targets::ConfiguredReceivers,
 }
 
-impl RunningProcess {
+impl RunningProcessRecord {
     /// Whether the recorded process is still running. Its record stays on disk after it exits.
     pub fn is_alive(&self) -> bool {
         // Also check the API port: after a reboot, another program may have this PID.
-        i32::try_from(self.pid).is_ok_and(crate::processes::runs)
+        i32::try_from(self.pid).is_ok_and(crate::process_tree::runs)
             && TcpStream::connect_timeout(&self.api, Duration::from_secs(1)).is_ok()
     }
 }
@@ -253,7 +253,7 @@ impl DataFolder {
             .into_iter()
             .flat_map(|running| running.regions);
         given.chain(all.clone()).find(|region| all.contains(region)).with_context(|| {
-            let remedy = if crate::test_folder::find_temporary().is_ok() {
+            let remedy = if crate::test_mode_folder::find_temporary().is_ok() {
                 "add --test for the one that runs in test mode"
             } else if !Uid::effective().is_root() && Path::new(SYSTEM_FOLDER).exists() {
                 "start one with `quorate up`, or use `sudo quorate` for that of the system's service"
@@ -283,13 +283,13 @@ impl DataFolder {
     }
 
     /// The record of the last `quorate up` or gateway process in this data folder. The process may have exited.
-    pub fn running(&self) -> Option<RunningProcess> {
+    pub fn running(&self) -> Option<RunningProcessRecord> {
         let text = std::fs::read_to_string(self.root.join("up.json")).ok()?;
         serde_json::from_str(&text).ok()
     }
 
     /// Records this process's PID and addresses in the data folder, so that other commands can reach it.
-    pub fn save_running(&self, running: &RunningProcess) -> anyhow::Result<()> {
+    pub fn save_running(&self, running: &RunningProcessRecord) -> anyhow::Result<()> {
         let path = self.root.join("up.json");
         write_secret(&path, &serde_json::to_vec(running)?)
             .with_context(|| format!("cannot write {}", path.display()))

@@ -6,17 +6,17 @@ use std::sync::Arc;
 use anyhow::Context;
 
 use quorate_base::RegionName;
-use quorate_consensus::Voter;
+use quorate_consensus::VoterContact;
 use quorate_control::RemoteCatalog;
 use quorate_dynamodb::status_report::TableStatusCollector;
 use quorate_region::transport::RpcClient;
-use quorate_region::{ProcessIdentity, RegionMap};
+use quorate_region::{InitialRegionLayout, ProcessIdentity};
 
 use crate::layout::DataFolder;
 
 /// A gateway's identity and clients for one region.
 #[derive(Clone)]
-pub struct GatewayRegion {
+pub struct GatewayRegionClients {
     /// This host's identity in the region.
     pub identity: ProcessIdentity,
     /// The client for the region's catalog.
@@ -25,20 +25,26 @@ pub struct GatewayRegion {
     pub caller: Arc<RpcClient>,
 }
 
-impl GatewayRegion {
+impl GatewayRegionClients {
     /// Starts watching a region's catalog, with the identity of this host's gateway, or else of its node.
-    pub fn follow(layout: &DataFolder, region: &RegionName) -> anyhow::Result<GatewayRegion> {
+    pub fn follow(
+        layout: &DataFolder,
+        region: &RegionName,
+    ) -> anyhow::Result<GatewayRegionClients> {
         let path = layout.own_identity(region)?;
         let folder = path.parent().expect("an identity lies in a folder");
-        GatewayRegion::follow_as(ProcessIdentity::load(&path)?, folder)
+        GatewayRegionClients::follow_as(ProcessIdentity::load(&path)?, folder)
     }
 
     /// Starts watching a region's catalog with this identity, using the node addresses that are cached in `folder`.
-    pub fn follow_as(identity: ProcessIdentity, folder: &Path) -> anyhow::Result<GatewayRegion> {
+    pub fn follow_as(
+        identity: ProcessIdentity,
+        folder: &Path,
+    ) -> anyhow::Result<GatewayRegionClients> {
         let caller = Arc::new(RpcClient::new(&identity)?);
         keep_directory(&caller, folder)?;
         let remote = RemoteCatalog::follow(voters(&identity.map), caller.clone());
-        Ok(GatewayRegion {
+        Ok(GatewayRegionClients {
             identity,
             remote,
             caller,
@@ -46,8 +52,8 @@ impl GatewayRegion {
     }
 
     /// Starts watching the catalog of every region in a data folder.
-    pub fn follow_all(layout: &DataFolder) -> anyhow::Result<Vec<GatewayRegion>> {
-        let follow = |region| GatewayRegion::follow(layout, &region);
+    pub fn follow_all(layout: &DataFolder) -> anyhow::Result<Vec<GatewayRegionClients>> {
+        let follow = |region| GatewayRegionClients::follow(layout, &region);
         layout.regions().into_iter().map(follow).collect()
     }
 
@@ -63,9 +69,9 @@ impl GatewayRegion {
 }
 
 /// The voters of a region.
-pub fn voters(map: &RegionMap) -> Vec<Voter> {
+pub fn voters(map: &InitialRegionLayout) -> Vec<VoterContact> {
     map.voters()
-        .map(|n| Voter {
+        .map(|n| VoterContact {
             node: n.id.clone(),
             address: n.address,
         })

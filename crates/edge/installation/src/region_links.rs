@@ -3,19 +3,21 @@
 use anyhow::{Context, ensure};
 
 use quorate_base::RegionName;
-use quorate_control::{CatalogError, DIRECTORY_ID, RegionLink, RegionLinks, Txn};
-use quorate_region::{NodeDirectory, PeerRole, ProcessIdentity};
+use quorate_control::{CatalogError, CrossRegionCaller, DIRECTORY_ID, RegionLink, Txn};
+use quorate_region::{NodeDirectoryUpdates, ProcessIdentity, ProcessRole};
 
 use crate::layout::DataFolder;
 use crate::quorum_retry::retry_until_quorum;
-use crate::region_clients::GatewayRegion;
+use crate::region_clients::GatewayRegionClients;
 use crate::region_setup::{load_ca, load_map};
 
 /// The longest delay that a link can be given.
 pub const DELAY_MS_MAX: u64 = 60_000;
 
 /// All ordered pairs of distinct regions.
-pub fn pairs(regions: &[GatewayRegion]) -> impl Iterator<Item = (&GatewayRegion, &GatewayRegion)> {
+pub fn pairs(
+    regions: &[GatewayRegionClients],
+) -> impl Iterator<Item = (&GatewayRegionClients, &GatewayRegionClients)> {
     let all = regions
         .iter()
         .flat_map(move |from| regions.iter().map(move |to| (from, to)));
@@ -23,13 +25,13 @@ pub fn pairs(regions: &[GatewayRegion]) -> impl Iterator<Item = (&GatewayRegion,
 }
 
 /// Links regions that were all made in this folder.
-pub async fn link_all(layout: &DataFolder, regions: &[GatewayRegion]) -> anyhow::Result<()> {
+pub async fn link_all(layout: &DataFolder, regions: &[GatewayRegionClients]) -> anyhow::Result<()> {
     for (from, to) in pairs(regions) {
-        let role = PeerRole::Neighbour(from.name().clone());
+        let role = ProcessRole::Neighbour(from.name().clone());
         let directory = retry_until_quorum(async || {
             to.remote
                 .catalog()
-                .read::<NodeDirectory>(DIRECTORY_ID)
+                .read::<NodeDirectoryUpdates>(DIRECTORY_ID)
                 .await
         })
         .await?;
@@ -51,11 +53,11 @@ pub async fn link_all(layout: &DataFolder, regions: &[GatewayRegion]) -> anyhow:
 }
 
 /// Lets the region `from` call the region that issued `identity`. An injected cut or delay on the link is kept.
-pub async fn link(from: &GatewayRegion, identity: &ProcessIdentity) -> anyhow::Result<()> {
+pub async fn link(from: &GatewayRegionClients, identity: &ProcessIdentity) -> anyhow::Result<()> {
     let own = from.name();
     let to = &identity.map.region;
     ensure!(
-        identity.role == PeerRole::Neighbour(own.clone()) && to != own,
+        identity.role == ProcessRole::Neighbour(own.clone()) && to != own,
         "this token is not for {own} as a neighbour: make one in the other region with `quorate region token --neighbour {own}`"
     );
     let before = read(from, to).await?.unwrap_or_default();
@@ -72,7 +74,7 @@ pub async fn link(from: &GatewayRegion, identity: &ProcessIdentity) -> anyhow::R
 
 /// Changes the link from one region to another. The change is in effect on every live node when this returns.
 pub async fn change(
-    from: &GatewayRegion,
+    from: &GatewayRegionClients,
     to: &RegionName,
     change: impl FnOnce(&mut RegionLink),
 ) -> anyhow::Result<()> {
@@ -83,13 +85,16 @@ pub async fn change(
     Ok(write(from, to, &link).await?)
 }
 
-async fn read(from: &GatewayRegion, to: &RegionName) -> Result<Option<RegionLink>, CatalogError> {
+async fn read(
+    from: &GatewayRegionClients,
+    to: &RegionName,
+) -> Result<Option<RegionLink>, CatalogError> {
     let stored = retry_until_quorum(async || from.remote.catalog().read(to.as_str()).await).await?;
     Ok(stored.map(|stored| stored.record))
 }
 
 async fn write(
-    from: &GatewayRegion,
+    from: &GatewayRegionClients,
     to: &RegionName,
     link: &RegionLink,
 ) -> Result<(), CatalogError> {
@@ -97,5 +102,5 @@ async fn write(
     let revision =
         retry_until_quorum(async || catalog.commit(Txn::new().put(to.as_str(), link)).await)
             .await?;
-    RegionLinks::wait_until_seen(catalog.view(), &from.caller, revision).await
+    CrossRegionCaller::wait_until_seen(catalog.view(), &from.caller, revision).await
 }

@@ -9,7 +9,9 @@ use rand::RngExt;
 
 use quorate_base::{NodeId, RegionName};
 use quorate_engines::make_open_dir;
-use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap, write_secret};
+use quorate_region::{
+    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity, write_secret,
+};
 
 use crate::layout::{DataFolder, InitialAccessKey};
 
@@ -25,7 +27,7 @@ pub fn ensure_region(
     region: &RegionName,
     ordinal: u8,
     nodes_per_zone: u32,
-) -> anyhow::Result<RegionMap> {
+) -> anyhow::Result<InitialRegionLayout> {
     if layout.region_map(region).exists() {
         return load_map(layout, region);
     }
@@ -35,7 +37,7 @@ pub fn ensure_region(
             nodes.push(local_node(ordinal, &region.zone(letter).node(number))?);
         }
     }
-    let map = RegionMap {
+    let map = InitialRegionLayout {
         region: region.clone(),
         nodes,
     };
@@ -50,9 +52,9 @@ pub fn ensure_region(
 }
 
 /// A node at a free address of this machine. `ordinal` counts the regions of its data folder.
-pub fn local_node(ordinal: u8, id: &NodeId) -> anyhow::Result<NodeInfo> {
+pub fn local_node(ordinal: u8, id: &NodeId) -> anyhow::Result<NodeContactInfo> {
     let zone_index = ('a'..id.zone().letter()).count();
-    Ok(NodeInfo {
+    Ok(NodeContactInfo {
         address: free_address(zone_address(ordinal, zone_index, id.number())?)?,
         voter: id.number() == 1,
         id: id.clone(),
@@ -60,7 +62,7 @@ pub fn local_node(ordinal: u8, id: &NodeId) -> anyhow::Result<NodeInfo> {
 }
 
 /// Creates a region's folder: its map of nodes, CA and gateway identity. The map is written last, to mark the folder as complete.
-pub fn create_region(layout: &DataFolder, map: &RegionMap) -> anyhow::Result<()> {
+pub fn create_region(layout: &DataFolder, map: &InitialRegionLayout) -> anyhow::Result<()> {
     ensure!(
         map.voters().count() == 3,
         "a region has three zones, with one voter each"
@@ -75,14 +77,14 @@ pub fn create_region(layout: &DataFolder, map: &RegionMap) -> anyhow::Result<()>
 }
 
 /// Atomically writes a region's map of nodes.
-pub fn save_map(layout: &DataFolder, map: &RegionMap) -> anyhow::Result<()> {
+pub fn save_map(layout: &DataFolder, map: &InitialRegionLayout) -> anyhow::Result<()> {
     let path = layout.region_map(&map.region);
     write_secret(&path, &serde_json::to_vec_pretty(map)?)
         .with_context(|| format!("cannot write {}", path.display()))
 }
 
 /// Reads an existing region's map of nodes.
-pub fn load_map(layout: &DataFolder, region: &RegionName) -> anyhow::Result<RegionMap> {
+pub fn load_map(layout: &DataFolder, region: &RegionName) -> anyhow::Result<InitialRegionLayout> {
     let path = layout.region_map(region);
     let text = std::fs::read_to_string(&path)
         .with_context(|| format!("there is no region {region} in {}", layout.root().display()))?;
@@ -144,7 +146,7 @@ fn free_address(ip: IpAddr) -> anyhow::Result<SocketAddr> {
 }
 
 /// Reads `zone=address` pairs, as `quorate region create --node` takes them.
-pub fn parse_node(region: &RegionName, text: &str) -> anyhow::Result<NodeInfo> {
+pub fn parse_node(region: &RegionName, text: &str) -> anyhow::Result<NodeContactInfo> {
     let (name, address) = text.split_once('=').with_context(|| {
         format!("`{text}` is not NODE=ADDRESS, as in us-east-1a-1=10.0.1.1:7401")
     })?;
@@ -156,7 +158,7 @@ pub fn parse_node(region: &RegionName, text: &str) -> anyhow::Result<NodeInfo> {
     let address = address
         .parse()
         .with_context(|| format!("`{address}` is not IP:PORT"))?;
-    Ok(NodeInfo {
+    Ok(NodeContactInfo {
         voter: id.number() == 1,
         id,
         address,

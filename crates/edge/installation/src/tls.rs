@@ -11,7 +11,7 @@ use quorate_base::UnixMillis;
 use quorate_gateway::front_door::ListenerTls;
 use quorate_region::api_certificate::{ApiCertificate, is_signable};
 
-use crate::config::Config;
+use crate::config::InstallationConfig;
 
 const NAMES_MAX: usize = 64;
 /// The longest allowed renewal interval: a third of the validity of the region's certificates.
@@ -103,7 +103,7 @@ impl CertificateFiles {
     }
 }
 
-impl Config {
+impl InstallationConfig {
     pub(crate) fn validate_tls(&self) -> anyhow::Result<()> {
         ensure!(
             self.tls_certificate.is_some() == self.tls_key.is_some(),

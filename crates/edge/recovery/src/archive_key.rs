@@ -11,11 +11,11 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 
-use quorate_cipher::Key;
-use quorate_control::{Catalog, CatalogDraft, Record, Txn, retry};
+use quorate_cipher::EncryptionKey;
+use quorate_control::{Catalog, CatalogWorkingCopy, Record, Txn, retry};
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
 use quorate_installation::quorum_retry::retry_until_quorum;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_setup::load_ca;
 use quorate_region::{CertificateAuthority, write_secret};
 
@@ -25,25 +25,25 @@ const FOR_OFFICE: &[u8] = b"office";
 const KEY_FILE_BYTES_MAX: u64 = 4_096;
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct ArchiveEncryption {
-    pub(crate) key: Key,
+pub(crate) struct ArchiveKeysRecord {
+    pub(crate) key: EncryptionKey,
     /// The region's CA and first access key ([`BootstrapSecrets`]), encrypted and hex-encoded.
     office: String,
     /// The region's previous archive keys. Objects may still be encrypted with them.
     #[serde(default)]
-    former: Vec<Key>,
+    former: Vec<EncryptionKey>,
 }
 
-impl Record for ArchiveEncryption {
+impl Record for ArchiveKeysRecord {
     const TABLE: &'static str = "region/sealing";
     const VERSION: u32 = 1;
 }
 
-impl ArchiveEncryption {
+impl ArchiveKeysRecord {
     pub(crate) const ID: &'static str = "current";
 
     /// The keys of the archive's objects, the present one first.
-    pub(crate) fn object_keys(&self) -> Vec<Key> {
+    pub(crate) fn object_keys(&self) -> Vec<EncryptionKey> {
         std::iter::once(&self.key)
             .chain(&self.former)
             .map(|key| key.derive(FOR_OBJECTS))
@@ -59,8 +59,11 @@ pub(crate) struct BootstrapSecrets {
 }
 
 impl BootstrapSecrets {
-    pub(crate) fn open(catalog: &CatalogDraft, key: &Key) -> anyhow::Result<BootstrapSecrets> {
-        let encryption: Option<ArchiveEncryption> = catalog.read(ArchiveEncryption::ID)?;
+    pub(crate) fn open(
+        catalog: &CatalogWorkingCopy,
+        key: &EncryptionKey,
+    ) -> anyhow::Result<BootstrapSecrets> {
+        let encryption: Option<ArchiveKeysRecord> = catalog.read(ArchiveKeysRecord::ID)?;
         let encrypted = encryption
             .context("the catalog's copy has no certificate authority")?
             .office;
@@ -71,10 +74,13 @@ impl BootstrapSecrets {
 }
 
 /// The region's certificate authority, from its encrypted copy in the catalog.
-pub async fn open_ca(catalog: &Catalog, key: &Key) -> anyhow::Result<CertificateAuthority> {
+pub async fn open_ca(
+    catalog: &Catalog,
+    key: &EncryptionKey,
+) -> anyhow::Result<CertificateAuthority> {
     let encryption = retry_until_quorum(async || {
         catalog
-            .read::<ArchiveEncryption>(ArchiveEncryption::ID)
+            .read::<ArchiveKeysRecord>(ArchiveKeysRecord::ID)
             .await
     })
     .await?;
@@ -82,11 +88,11 @@ pub async fn open_ca(catalog: &Catalog, key: &Key) -> anyhow::Result<Certificate
         encryption.is_some_and(|encryption| encryption.record.key == key.derive(FOR_CATALOG)),
         "it is not this region's key"
     );
-    Ok(BootstrapSecrets::open(&CatalogDraft::of(catalog.view()), key)?.ca)
+    Ok(BootstrapSecrets::open(&CatalogWorkingCopy::of(catalog.view()), key)?.ca)
 }
 
 /// Reads a key file.
-pub fn read_key(path: &Path) -> anyhow::Result<Key> {
+pub fn read_key(path: &Path) -> anyhow::Result<EncryptionKey> {
     let read = || {
         let mut bytes = Vec::new();
         std::fs::File::open(path)?
@@ -98,7 +104,7 @@ pub fn read_key(path: &Path) -> anyhow::Result<Key> {
 }
 
 /// Has a region encrypt its catalog backups with the data folder's archive key, which is made if it is missing.
-pub async fn protect(layout: &DataFolder, region: &GatewayRegion) -> anyhow::Result<()> {
+pub async fn protect(layout: &DataFolder, region: &GatewayRegionClients) -> anyhow::Result<()> {
     let office = BootstrapSecrets {
         ca: load_ca(layout, region.name())?,
         // The first access key may be missing, since only `up` creates one.
@@ -106,10 +112,10 @@ pub async fn protect(layout: &DataFolder, region: &GatewayRegion) -> anyhow::Res
     };
     let path = layout.archive_key();
     if !path.try_exists()? {
-        write_secret(&path, Key::random().reveal().as_bytes())?;
+        write_secret(&path, EncryptionKey::random().reveal().as_bytes())?;
     }
     let key = read_key(&path)?;
-    let encryption = ArchiveEncryption {
+    let encryption = ArchiveKeysRecord {
         former: Vec::new(),
         key: key.derive(FOR_CATALOG),
         office: hex::encode(key.derive(FOR_OFFICE).encrypt(serde_json::to_vec(&office)?)),
@@ -117,11 +123,11 @@ pub async fn protect(layout: &DataFolder, region: &GatewayRegion) -> anyhow::Res
     let catalog = region.remote.catalog();
     let write = || async {
         let Some(stored) = catalog
-            .read::<ArchiveEncryption>(ArchiveEncryption::ID)
+            .read::<ArchiveKeysRecord>(ArchiveKeysRecord::ID)
             .await?
         else {
             return catalog
-                .commit(Txn::new().insert(ArchiveEncryption::ID, &encryption))
+                .commit(Txn::new().insert(ArchiveKeysRecord::ID, &encryption))
                 .await;
         };
         let former = stored
@@ -135,7 +141,7 @@ pub async fn protect(layout: &DataFolder, region: &GatewayRegion) -> anyhow::Res
         catalog
             .commit(Txn::new().replace(
                 &stored,
-                &ArchiveEncryption {
+                &ArchiveKeysRecord {
                     former,
                     ..encryption.clone()
                 },
@@ -161,7 +167,7 @@ pub fn make_key_private(layout: &DataFolder) -> anyhow::Result<()> {
 
 /// Whether a region has an archive key, and whether this data folder holds it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ArchiveKeyState {
+pub enum ArchiveKeyPresence {
     /// The region has no archive key, so its catalog is not backed up.
     None,
     /// The data folder has the region's archive key.
@@ -173,21 +179,24 @@ pub enum ArchiveKeyState {
 }
 
 /// Compares the data folder's key with a region's.
-pub async fn key_state(layout: &DataFolder, catalog: &Catalog) -> anyhow::Result<ArchiveKeyState> {
+pub async fn key_state(
+    layout: &DataFolder,
+    catalog: &Catalog,
+) -> anyhow::Result<ArchiveKeyPresence> {
     let encryption = retry_until_quorum(async || {
         catalog
-            .read::<ArchiveEncryption>(ArchiveEncryption::ID)
+            .read::<ArchiveKeysRecord>(ArchiveKeysRecord::ID)
             .await
     })
     .await?;
     let path = layout.archive_key();
     Ok(match (encryption, read_key(&path)) {
-        (None, _) => ArchiveKeyState::None,
+        (None, _) => ArchiveKeyPresence::None,
         (Some(encryption), Ok(key)) if key.derive(FOR_CATALOG) == encryption.record.key => {
-            ArchiveKeyState::Here
+            ArchiveKeyPresence::Here
         }
-        _ if path.exists() => ArchiveKeyState::Differs,
-        _ => ArchiveKeyState::Elsewhere,
+        _ if path.exists() => ArchiveKeyPresence::Differs,
+        _ => ArchiveKeyPresence::Elsewhere,
     })
 }
 
@@ -196,13 +205,13 @@ mod tests {
     use quorate_control::NodeRecord;
 
     use super::*;
-    use crate::encryption::RegionKeys;
+    use crate::encryption::CatalogArchiveKeys;
 
     #[tokio::test]
     async fn objects_get_a_key_only_once_every_node_reads_them() {
         let catalog = Catalog::in_memory();
-        let key = Key::random();
-        let encryption = ArchiveEncryption {
+        let key = EncryptionKey::random();
+        let encryption = ArchiveKeysRecord {
             key,
             office: String::new(),
             former: Vec::new(),
@@ -217,12 +226,12 @@ mod tests {
         };
         for other in [&older, &newer] {
             let txn = Txn::new()
-                .put(ArchiveEncryption::ID, &encryption)
+                .put(ArchiveKeysRecord::ID, &encryption)
                 .put("a", &newer)
                 .put("b", other);
             catalog.commit(txn).await.unwrap();
             assert_eq!(
-                RegionKeys(catalog.view().clone())
+                CatalogArchiveKeys(catalog.view().clone())
                     .current()
                     .unwrap()
                     .is_some(),

@@ -15,21 +15,22 @@ use anyhow::{bail, ensure};
 use futures_util::future::join_all;
 use tokio::sync::Mutex;
 
-use quorate_archive::{Archive, ObjectName, ObjectOwner};
+use quorate_archive::{Archive, ArchiveWriterIdentity, ObjectName};
 use quorate_base::{NodeId, RegionName, Revision};
 use quorate_control::{
-    Catalog, CatalogDraft, CatalogError, CatalogReplica, Lease, NodeRecord, StoredRecord, Txn,
+    Catalog, CatalogError, CatalogReplica, CatalogWorkingCopy, NodeLeaseHandle, NodeRecord,
+    StoredRecord, Txn,
 };
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_region::ProcessIdentity;
 use quorate_region::transport::RpcRouter;
 
 use crate::archive_mount::{missing_mount, note_mount};
 use crate::catalog_backup::{CatalogBackup, folder_of, name_of};
 use crate::missing_backups;
-use crate::services::drop_local_tables;
+use crate::service_hooks::drop_local_tables;
+use crate::stale_voter_check::keep_progress;
 use crate::timeline::CatalogTimeline;
-use crate::voter_progress::keep_progress;
 
 const FLUSH: &str = "recovery.flush";
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -61,15 +62,15 @@ pub struct CatalogArchiver {
     catalog: Catalog,
     voter: Option<Arc<CatalogReplica>>,
     archive: Archive,
-    state: Mutex<ArchiverState>,
+    state: Mutex<CatalogArchiverState>,
 }
 
 #[derive(Default)]
-struct ArchiverState {
+struct CatalogArchiverState {
     /// The id of the catalog timeline whose newest backup in the archive this process has verified as this region's own.
     confirmed: Option<u32>,
     /// The catalog's content as this process last backed it up to the archive.
-    stored: CatalogDraft,
+    stored: CatalogWorkingCopy,
     stored_at: Option<Instant>,
     checked_at: Option<Instant>,
     /// Whether the archive was empty, or older than the catalog, at the last check.
@@ -83,7 +84,7 @@ struct ArchiverState {
 
 /// The catalog leader's view of the nodes that write to the archive. After any change in it, backups may be missing.
 #[derive(PartialEq)]
-struct ArchiveWriters {
+struct ArchiveWritersSnapshot {
     term: u64,
     history: u32,
     /// The revisions of the nodes' catalog records, which change whenever a node restarts.
@@ -102,7 +103,7 @@ impl CatalogArchiver {
         voter: Option<Arc<CatalogReplica>>,
         archive: Archive,
     ) -> Arc<CatalogArchiver> {
-        archive.set_owner(ObjectOwner {
+        archive.set_owner(ArchiveWriterIdentity {
             mark: None,
             owns: Err(String::from("the node has just started")),
         });
@@ -128,7 +129,7 @@ impl CatalogArchiver {
     }
 
     /// Backs up the catalog until the future is dropped. Warnings for the operator go into the node's session.
-    pub async fn run(self: Arc<Self>, lease: Lease) {
+    pub async fn run(self: Arc<Self>, lease: NodeLeaseHandle) {
         let progress = keep_progress(self.node.clone(), &self.region, self.catalog.view());
         tokio::join!(
             self.copy_regularly(&lease),
@@ -137,8 +138,8 @@ impl CatalogArchiver {
         );
     }
 
-    async fn audit_regularly(&self, lease: &Lease) {
-        let mut audited: Option<(ArchiveWriters, Instant)> = None;
+    async fn audit_regularly(&self, lease: &NodeLeaseHandle) {
+        let mut audited: Option<(ArchiveWritersSnapshot, Instant)> = None;
         loop {
             tokio::time::sleep(COPY_EVERY).await;
             let Some(writers) = self.writers() else {
@@ -163,7 +164,7 @@ impl CatalogArchiver {
         }
     }
 
-    async fn audit(&self, lease: &Lease) -> anyhow::Result<()> {
+    async fn audit(&self, lease: &NodeLeaseHandle) -> anyhow::Result<()> {
         let missing = missing_backups::find_missing(&self.archive, self.catalog.view()).await?;
         if !missing.is_empty() {
             // This node's whole archive may just have vanished. Force another check, against the other nodes' reports, before
@@ -181,12 +182,12 @@ impl CatalogArchiver {
     }
 
     /// The state of the nodes that write to the archive. None unless this node leads the catalog.
-    fn writers(&self) -> Option<ArchiveWriters> {
+    fn writers(&self) -> Option<ArchiveWritersSnapshot> {
         let sessions = self.voter.as_ref()?.sessions().ok()?;
         let all = || sessions.sessions.iter();
         let with_history =
             all().filter(|session| session.alive && !session.observed.contains_key(LACKS_HISTORY));
-        Some(ArchiveWriters {
+        Some(ArchiveWritersSnapshot {
             term: sessions.term,
             history: self.seen().ok()?.id,
             starts: all()
@@ -200,7 +201,7 @@ impl CatalogArchiver {
         })
     }
 
-    async fn copy_regularly(&self, lease: &Lease) {
+    async fn copy_regularly(&self, lease: &NodeLeaseHandle) {
         let mut worked_at = Instant::now();
         loop {
             let warning = match self.step().await {
@@ -236,7 +237,7 @@ impl CatalogArchiver {
             .is_some_and(|voter| voter.sessions().is_ok())
     }
 
-    fn is_copy_due(&self, state: &ArchiverState) -> bool {
+    fn is_copy_due(&self, state: &CatalogArchiverState) -> bool {
         let Some(sessions) = self.voter.as_ref().and_then(|voter| voter.sessions().ok()) else {
             return false;
         };
@@ -248,13 +249,17 @@ impl CatalogArchiver {
             && state
                 .stored_at
                 .is_none_or(|at| at.elapsed() >= DEGRADED_COPY_EVERY))
-            || !drop_local_tables(CatalogDraft::of(self.catalog.view()))
+            || !drop_local_tables(CatalogWorkingCopy::of(self.catalog.view()))
                 .changes_since(&state.stored)
                 .is_empty()
     }
 
     /// Fails if the archive lacks the region's backups because it is not mounted, and else notes where it is.
-    fn check_mount(&self, state: &mut ArchiverState, has_copies: bool) -> anyhow::Result<()> {
+    fn check_mount(
+        &self,
+        state: &mut CatalogArchiverState,
+        has_copies: bool,
+    ) -> anyhow::Result<()> {
         let Some(path) = self.archive.local_path() else {
             return Ok(());
         };
@@ -285,14 +290,14 @@ impl CatalogArchiver {
             Ok(()) => Err(String::from("a new history has just begun")),
             Err(error) => Err(format!("{error:#}")),
         };
-        self.archive.set_owner(ObjectOwner {
+        self.archive.set_owner(ArchiveWriterIdentity {
             mark: Some(history.id),
             owns,
         });
         done
     }
 
-    async fn check_and_copy(&self, state: &mut ArchiverState) -> anyhow::Result<()> {
+    async fn check_and_copy(&self, state: &mut CatalogArchiverState) -> anyhow::Result<()> {
         let seen = self.seen()?;
         let is_due = self.is_copy_due(state);
         let is_recent = state
@@ -349,7 +354,7 @@ impl CatalogArchiver {
         if !is_due {
             return Ok(());
         }
-        self.archive.set_owner(ObjectOwner {
+        self.archive.set_owner(ArchiveWriterIdentity {
             mark: Some(history.id),
             owns: Ok(history.owns.clone()),
         });
@@ -377,7 +382,7 @@ impl CatalogArchiver {
     }
 
     async fn fork(&self, history: &CatalogTimeline, why: &str) -> anyhow::Result<()> {
-        let before = CatalogDraft::of(self.catalog.view());
+        let before = CatalogWorkingCopy::of(self.catalog.view());
         let is_current = before
             .read::<CatalogTimeline>(CatalogTimeline::ID)?
             .is_none_or(|seen| seen.id == history.id);
@@ -397,7 +402,7 @@ impl CatalogArchiver {
         &self,
         stored: Option<StoredRecord<CatalogTimeline>>,
         newest: Option<&ObjectName>,
-    ) -> anyhow::Result<CatalogDraft> {
+    ) -> anyhow::Result<CatalogWorkingCopy> {
         let mut history = stored
             .as_ref()
             .map_or(&self.first, |stored| &stored.record)
@@ -411,7 +416,7 @@ impl CatalogArchiver {
             self.catalog.commit(txn).await?;
         }
         let name = name_of(&self.region, &history)?;
-        let catalog = drop_local_tables(CatalogDraft::of(self.catalog.view()));
+        let catalog = drop_local_tables(CatalogWorkingCopy::of(self.catalog.view()));
         let region = self.region.clone();
         let copied = catalog.clone();
         let bytes =
@@ -423,7 +428,7 @@ impl CatalogArchiver {
 }
 
 /// Has a region back its catalog up now, before it stops. A region that cannot do so stops all the same.
-pub async fn flush(region: &GatewayRegion) {
+pub async fn flush(region: &GatewayRegionClients) {
     let voters = region.identity.map.voters();
     let calls = voters.map(|node| {
         region

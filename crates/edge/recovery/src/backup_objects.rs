@@ -5,13 +5,13 @@ use std::path::Path;
 use anyhow::{Context, anyhow, bail, ensure};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use quorate_archive::{Archive, ArchiveError, ObjectName, ObjectOwner};
-use quorate_cipher::Key;
-use quorate_control::{BackupObjects, Catalog, CatalogDraft};
+use quorate_archive::{Archive, ArchiveError, ArchiveWriterIdentity, ObjectName};
+use quorate_cipher::EncryptionKey;
+use quorate_control::{BackupObjects, Catalog, CatalogWorkingCopy};
 
 use crate::catalog_backup::CatalogBackup;
-use crate::encryption::RegionKeys;
-use crate::services::{ListedBackup, RecoverableService};
+use crate::encryption::CatalogArchiveKeys;
+use crate::service_hooks::{ListedBackup, RecoverableService};
 use crate::timeline::CatalogTimeline;
 
 const PROBES_AT_ONCE: usize = 32;
@@ -57,7 +57,7 @@ pub async fn verify_backup(archive: &Archive, listed: &ListedBackup) -> anyhow::
 pub async fn fetch_backup(
     from: &Archive,
     (copy, listed): (&CatalogBackup, &ListedBackup),
-    key: Option<&Key>,
+    key: Option<&EncryptionKey>,
     to: &Archive,
     catalog: &Catalog,
     scratch: &Path,
@@ -80,17 +80,17 @@ pub async fn fetch_backup(
         }
         key => (
             key.map_or_else(|| copy.backups(), |key| copy.open(key))?,
-            RegionKeys(catalog.view().clone()).current()?,
+            CatalogArchiveKeys(catalog.view().clone()).current()?,
         ),
     };
     let to = to.clone().with_keys(Vec::from_iter(encrypts_with));
-    let before = CatalogDraft::of(catalog.view());
+    let before = CatalogWorkingCopy::of(catalog.view());
     let mut after = before.clone();
     let name = listed
         .service
         .receive(&backups, &listed.backup.id, &mut after)?;
     let name = name.context("this region has a backup of that name already")?;
-    to.set_owner(ObjectOwner {
+    to.set_owner(ArchiveWriterIdentity {
         mark: Some(history.id),
         owns: Ok(history.owns),
     });

@@ -1,7 +1,7 @@
 //! One backup of a catalog in the archive.
 //!
 //! ```text
-//! catalog/REGION/HISTORY/000000000042     "QCAT" [format 1] [postcard of CatalogCopy]
+//! catalog/REGION/HISTORY/000000000042     "QCAT" [format 1] [postcard of CatalogBackup]
 //! ```
 
 use std::collections::BTreeMap;
@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_base::{RegionName, UnixMillis};
-use quorate_cipher::Key;
-use quorate_control::{CatalogDraft, View};
+use quorate_cipher::EncryptionKey;
+use quorate_control::{CatalogWorkingCopy, View};
 
-use crate::archive_key::{ArchiveEncryption, FOR_CATALOG};
-use crate::services::{ListedBackup, backups_of, listed};
+use crate::archive_key::{ArchiveKeysRecord, FOR_CATALOG};
+use crate::service_hooks::{ListedBackup, backups_of, listed};
 use crate::timeline::CatalogTimeline;
 
 pub(crate) const ROOT: &str = "catalog";
@@ -64,12 +64,12 @@ pub(crate) fn name_of(
     format!("{}/{:012}", folder_of(region, history)?, history.copy).parse()
 }
 
-fn pack(catalog: CatalogDraft) -> std::io::Result<Vec<u8>> {
+fn pack(catalog: CatalogWorkingCopy) -> std::io::Result<Vec<u8>> {
     zstd::bulk::compress(&catalog.encode(), COMPRESSION_LEVEL)
 }
 
-fn unpack(bytes: &[u8]) -> anyhow::Result<CatalogDraft> {
-    CatalogDraft::decode(&zstd::decode_all(bytes)?)
+fn unpack(bytes: &[u8]) -> anyhow::Result<CatalogWorkingCopy> {
+    CatalogWorkingCopy::decode(&zstd::decode_all(bytes)?)
         .map_err(|why| anyhow!("the catalog's copy cannot be read: {why}"))
 }
 
@@ -77,7 +77,7 @@ impl CatalogBackup {
     pub(crate) fn encode(
         region: RegionName,
         history: &CatalogTimeline,
-        catalog: CatalogDraft,
+        catalog: CatalogWorkingCopy,
     ) -> anyhow::Result<Vec<u8>> {
         let copy = CatalogBackup {
             region,
@@ -86,7 +86,7 @@ impl CatalogBackup {
             written_at: UnixMillis::now(),
             token: history.token,
             backups: pack(backups_of(catalog.clone())?)?,
-            encrypted: match catalog.read::<ArchiveEncryption>(ArchiveEncryption::ID)? {
+            encrypted: match catalog.read::<ArchiveKeysRecord>(ArchiveKeysRecord::ID)? {
                 Some(encryption) => encryption.key.encrypt(pack(catalog)?),
                 None => Vec::new(),
             },
@@ -145,7 +145,7 @@ impl CatalogBackup {
         Ok(copies)
     }
 
-    pub(crate) fn backups(&self) -> anyhow::Result<CatalogDraft> {
+    pub(crate) fn backups(&self) -> anyhow::Result<CatalogWorkingCopy> {
         unpack(&self.backups)
     }
 
@@ -158,11 +158,11 @@ impl CatalogBackup {
         !self.encrypted.is_empty()
     }
 
-    pub(crate) fn opens_with(&self, key: &Key) -> bool {
+    pub(crate) fn opens_with(&self, key: &EncryptionKey) -> bool {
         key.derive(FOR_CATALOG).decrypt(&self.encrypted).is_ok()
     }
 
-    pub(crate) fn open(&self, key: &Key) -> anyhow::Result<CatalogDraft> {
+    pub(crate) fn open(&self, key: &EncryptionKey) -> anyhow::Result<CatalogWorkingCopy> {
         unpack(&key.derive(FOR_CATALOG).decrypt(&self.encrypted)?)
     }
 }

@@ -12,15 +12,16 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use quorate_archive::{Archive, ArchiveKeyProvider, ObjectName};
-use quorate_cipher::Key;
+use quorate_cipher::EncryptionKey;
 use quorate_control::{
-    Catalog, CatalogDraft, CatalogError, CatalogReplica, Lease, NodeRecord, Record, Txn, View,
+    Catalog, CatalogError, CatalogReplica, CatalogWorkingCopy, NodeLeaseHandle, NodeRecord, Record,
+    Txn, View,
 };
 
-use crate::archive_key::ArchiveEncryption;
+use crate::archive_key::ArchiveKeysRecord;
 use crate::backup_objects::names;
 use crate::catalog_backup::{CatalogBackup, ROOT};
-use crate::services::{ListedBackup, SERVICES, listed};
+use crate::service_hooks::{ListedBackup, SERVICES, listed};
 
 const POLL_EVERY: Duration = Duration::from_secs(10);
 /// The longest backoff before retrying to encrypt old backups. It is long because requests to a bucket cost money.
@@ -28,11 +29,11 @@ const RETRY_AFTER: Duration = Duration::from_secs(300);
 const SUBJECT: &str = "unsealed backups";
 
 /// The archive encryption keys that a region's catalog holds.
-pub struct RegionKeys(pub View);
+pub struct CatalogArchiveKeys(pub View);
 
-impl RegionKeys {
+impl CatalogArchiveKeys {
     /// The key for new objects, once the region encrypts any.
-    pub(crate) fn current(&self) -> Result<Option<Key>, CatalogError> {
+    pub(crate) fn current(&self) -> Result<Option<EncryptionKey>, CatalogError> {
         let all_read = self
             .0
             .find(|node: &NodeRecord| !node.reads_sealed)?
@@ -40,15 +41,15 @@ impl RegionKeys {
         Ok(self.known()?.into_iter().next().filter(|_| all_read))
     }
 
-    fn known(&self) -> Result<Vec<Key>, CatalogError> {
+    fn known(&self) -> Result<Vec<EncryptionKey>, CatalogError> {
         Ok(self
             .0
-            .read::<ArchiveEncryption>(ArchiveEncryption::ID)?
+            .read::<ArchiveKeysRecord>(ArchiveKeysRecord::ID)?
             .map(|stored| stored.record.object_keys())
             .unwrap_or_default())
     }
 
-    fn choose(&self, name: &str) -> Result<Option<Key>, CatalogError> {
+    fn choose(&self, name: &str) -> Result<Option<EncryptionKey>, CatalogError> {
         for service in SERVICES {
             if service.is_unencrypted(&self.0, name)? {
                 return Ok(None);
@@ -62,26 +63,29 @@ impl RegionKeys {
     }
 }
 
-impl ArchiveKeyProvider for RegionKeys {
-    fn for_object(&self, name: &ObjectName) -> Result<Option<Key>, String> {
+impl ArchiveKeyProvider for CatalogArchiveKeys {
+    fn for_object(&self, name: &ObjectName) -> Result<Option<EncryptionKey>, String> {
         self.choose(name.as_str())
             .map_err(|error| error.to_string())
     }
 
-    fn all(&self) -> Result<Vec<Key>, String> {
+    fn all(&self) -> Result<Vec<EncryptionKey>, String> {
         self.known().map_err(|error| error.to_string())
     }
 }
 
 /// Collects the archive's encryption keys from each catalog backup that the operator's key decrypts.
-pub fn keys_of_copies(copies: &[CatalogBackup], key: &Key) -> anyhow::Result<Vec<Key>> {
+pub fn keys_of_copies(
+    copies: &[CatalogBackup],
+    key: &EncryptionKey,
+) -> anyhow::Result<Vec<EncryptionKey>> {
     let mut keys = Vec::new();
     for copy in copies.iter().filter(|copy| copy.opens_with(key)) {
         keys.extend(
             copy.open(key)?
-                .read(ArchiveEncryption::ID)?
+                .read(ArchiveKeysRecord::ID)?
                 .iter()
-                .flat_map(ArchiveEncryption::object_keys),
+                .flat_map(ArchiveKeysRecord::object_keys),
         );
     }
     Ok(keys)
@@ -89,16 +93,20 @@ pub fn keys_of_copies(copies: &[CatalogBackup], key: &Key) -> anyhow::Result<Vec
 
 /// The backups found to be fully encrypted. They are not checked again.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-struct EncryptedBackups(BTreeSet<String>);
+struct VerifiedEncryptedBackups(BTreeSet<String>);
 
-impl Record for EncryptedBackups {
+impl Record for VerifiedEncryptedBackups {
     const TABLE: &'static str = "region/sealed-backups";
     const VERSION: u32 = 1;
 }
 
 /// Encrypts the backups of encrypted resources that were stored unencrypted: those of an older release, and those that an encrypted
 /// copy shares with its source. Works while `voter` leads the catalog, until the future is dropped.
-pub async fn encrypt_old_backups(archive: Archive, voter: Arc<CatalogReplica>, lease: Lease) {
+pub async fn encrypt_old_backups(
+    archive: Archive,
+    voter: Arc<CatalogReplica>,
+    lease: NodeLeaseHandle,
+) {
     let catalog = voter.catalog();
     let mut settled_at = None;
     let mut failures = 0;
@@ -128,11 +136,15 @@ pub async fn encrypt_old_backups(archive: Archive, voter: Arc<CatalogReplica>, l
 }
 
 /// Makes one pass of encrypting old backups. True if nothing was left to encrypt.
-async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Result<bool> {
-    let seen = CatalogDraft::of(catalog.view());
-    let key = RegionKeys(catalog.view().clone()).current()?;
-    let before: EncryptedBackups = seen.read(ArchiveEncryption::ID)?.unwrap_or_default();
-    let mut ciphered = EncryptedBackups::default();
+async fn pass(
+    archive: &Archive,
+    catalog: &Catalog,
+    lease: &NodeLeaseHandle,
+) -> anyhow::Result<bool> {
+    let seen = CatalogWorkingCopy::of(catalog.view());
+    let key = CatalogArchiveKeys(catalog.view().clone()).current()?;
+    let before: VerifiedEncryptedBackups = seen.read(ArchiveKeysRecord::ID)?.unwrap_or_default();
+    let mut ciphered = VerifiedEncryptedBackups::default();
     let mut open = BTreeSet::new();
     let mut failure = None;
     for listed in listed(&seen)?
@@ -157,7 +169,7 @@ async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Re
     ciphered.0.retain(|id| !open.contains(id));
     if ciphered != before {
         catalog
-            .commit(Txn::new().put(ArchiveEncryption::ID, &ciphered))
+            .commit(Txn::new().put(ArchiveKeysRecord::ID, &ciphered))
             .await?;
     }
     if open.is_empty() {
@@ -182,8 +194,8 @@ fn identity_of(ListedBackup { kind, backup, .. }: &ListedBackup) -> String {
 async fn encrypt_backup(
     archive: &Archive,
     listed: &ListedBackup,
-    key: &Key,
-    lease: &Lease,
+    key: &EncryptionKey,
+    lease: &NodeLeaseHandle,
 ) -> anyhow::Result<bool> {
     let mut were_encrypted = true;
     for name in names(archive, listed.service, &listed.backup.objects).await? {
@@ -210,10 +222,14 @@ mod tests {
     #[test]
     fn a_released_mark_does_not_cover_a_later_snapshot_of_the_same_name() {
         assert_eq!(
-            (EncryptedBackups::TABLE, EncryptedBackups::VERSION),
+            (
+                VerifiedEncryptedBackups::TABLE,
+                VerifiedEncryptedBackups::VERSION
+            ),
             ("region/sealed-backups", 1)
         );
-        let marks: EncryptedBackups = serde_json::from_str(r#"["instance/nightly/5"]"#).unwrap();
+        let marks: VerifiedEncryptedBackups =
+            serde_json::from_str(r#"["instance/nightly/5"]"#).unwrap();
         for (at, is_marked) in [(5, true), (6, false)] {
             let backup =
                 ArchivedBackup::snapshot("nightly", "a", UnixMillis(at), Default::default(), true);

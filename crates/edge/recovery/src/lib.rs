@@ -14,20 +14,22 @@ mod missing_backups;
 mod node_fencing;
 mod restore;
 mod scrub;
-mod services;
+mod service_hooks;
+mod stale_voter_check;
 mod surviving_zone;
 mod timeline;
-mod voter_progress;
 
-pub use archive_key::{ArchiveKeyState, key_state, make_key_private, open_ca, protect, read_key};
+pub use archive_key::{
+    ArchiveKeyPresence, key_state, make_key_private, open_ca, protect, read_key,
+};
 pub use archiver::{CatalogArchiver, flush};
 pub use awaited_nodes::await_nodes;
 pub use backup_objects::{fetch_backup, verify_backup};
 pub use catalog_backup::{CatalogBackup, marker_folder_of};
-pub use encryption::{RegionKeys, encrypt_old_backups, keys_of_copies};
+pub use encryption::{CatalogArchiveKeys, encrypt_old_backups, keys_of_copies};
 pub use restore::{RegionRestoreState, RestoreOptions, recreate_regions};
-pub use scrub::{ArchiveScrub, ArchiveScrubResult, SCRUB_METHOD};
-pub use services::{ListedBackup, ResourceRecovery};
-pub use surviving_zone::SurvivingZoneRecovery;
+pub use scrub::{ArchiveScrubResult, ArchiveScrubber, SCRUB_METHOD};
+pub use service_hooks::{ExpectedResourceRecovery, ListedBackup};
+pub use stale_voter_check::await_current_voter;
+pub use surviving_zone::SurvivingZonePlan;
 pub use timeline::adopt;
-pub use voter_progress::await_current_voter;

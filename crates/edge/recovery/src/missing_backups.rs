@@ -10,10 +10,12 @@ use serde::{Deserialize, Serialize};
 
 use quorate_archive::{Archive, ArchiveError};
 use quorate_base::UnixMillis;
-use quorate_control::{BackupObjects, Catalog, CatalogDraft, CatalogError, Record, View, retry};
+use quorate_control::{
+    BackupObjects, Catalog, CatalogError, CatalogWorkingCopy, Record, View, retry,
+};
 
 use crate::backup_objects::probe;
-use crate::services::{ListedBackup, SERVICES, listed};
+use crate::service_hooks::{ListedBackup, SERVICES, listed};
 
 const DAY_MS: u64 = 86_400_000;
 /// How long a missing backup causes a warning, and how long its record is kept in case its objects return.
@@ -22,7 +24,7 @@ const KEEP_MS: u64 = 35 * DAY_MS;
 
 /// A backup whose objects were not in the archive. Id in the catalog: its kind and its id.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct MissingBackup {
+struct MissingBackupRecord {
     kind: String,
     resource: String,
     since: UnixMillis,
@@ -42,7 +44,7 @@ struct WithdrawnBackup {
     damaged: Option<String>,
 }
 
-impl Record for MissingBackup {
+impl Record for MissingBackupRecord {
     const TABLE: &'static str = "region/missing-backup";
     const VERSION: u32 = 1;
 }
@@ -68,7 +70,7 @@ pub(crate) async fn find_missing(
     view: &View,
 ) -> anyhow::Result<BTreeSet<String>> {
     let mut missing = BTreeSet::new();
-    for ListedBackup { backup, .. } in listed(&CatalogDraft::of(view))? {
+    for ListedBackup { backup, .. } in listed(&CatalogWorkingCopy::of(view))? {
         for name in sample(&backup.objects) {
             match archive.owner_tag_of(&name.parse()?).await {
                 Err(ArchiveError::NotFound { .. }) => drop(missing.insert(name.clone())),
@@ -106,7 +108,7 @@ pub(crate) async fn set_aside(
 
 /// Withdraws one backup, because objects of it are missing or one is damaged.
 pub(crate) fn withdraw(
-    draft: &mut CatalogDraft,
+    draft: &mut CatalogWorkingCopy,
     listed: &ListedBackup,
     missing: &BTreeSet<String>,
     damaged: Option<&str>,
@@ -126,7 +128,7 @@ pub(crate) fn withdraw(
             damaged: damaged.map(str::to_owned),
         })
     });
-    let record = MissingBackup {
+    let record = MissingBackupRecord {
         kind: (*kind).to_owned(),
         resource: backup.resource.clone(),
         since: now,
@@ -139,12 +141,12 @@ pub(crate) fn withdraw(
 /// Reinstates the hidden backups whose missing archive objects have returned. Drops the records of those that have been missing for
 /// `KEEP_MS`.
 pub(crate) async fn put_back(archive: &Archive, catalog: &Catalog) -> Result<(), CatalogError> {
-    for stored in catalog.view().list::<MissingBackup>()? {
+    for stored in catalog.view().list::<MissingBackupRecord>()? {
         let returned = stored.record.returned(archive).await;
         if returned.is_some() || UnixMillis::now().millis_since(stored.record.since) > KEEP_MS {
             change(catalog, |draft| {
                 if returned.is_none_or(|aside| draft.put_back(&aside.key, &aside.json)) {
-                    draft.discard::<MissingBackup>(&stored.id);
+                    draft.discard::<MissingBackupRecord>(&stored.id);
                 }
                 Ok(())
             })
@@ -154,7 +156,7 @@ pub(crate) async fn put_back(archive: &Archive, catalog: &Catalog) -> Result<(),
     Ok(())
 }
 
-impl MissingBackup {
+impl MissingBackupRecord {
     async fn returned(&self, archive: &Archive) -> Option<&WithdrawnBackup> {
         let aside = self.set_aside.as_ref()?;
         if let Some(name) = &aside.damaged {
@@ -176,10 +178,10 @@ impl MissingBackup {
 
 pub(crate) async fn change(
     catalog: &Catalog,
-    edit: impl Fn(&mut CatalogDraft) -> Result<(), CatalogError>,
+    edit: impl Fn(&mut CatalogWorkingCopy) -> Result<(), CatalogError>,
 ) -> Result<(), CatalogError> {
     retry(|| async {
-        let before = CatalogDraft::of(catalog.view());
+        let before = CatalogWorkingCopy::of(catalog.view());
         let mut after = before.clone();
         edit(&mut after)?;
         catalog.commit(after.changes_since(&before)).await.map(drop)
@@ -190,7 +192,7 @@ pub(crate) async fn change(
 /// The operator's warning about backups that recently went missing from the archive, if any.
 pub(crate) fn warning(view: &View) -> Result<Option<String>, CatalogError> {
     let now = UnixMillis::now();
-    let recent = view.select(|it: &MissingBackup| now.millis_since(it.since) < WARN_MS)?;
+    let recent = view.select(|it: &MissingBackupRecord| now.millis_since(it.since) < WARN_MS)?;
     Ok(recent.first().map(|first| format!(
         "Backups that are missing from the archive: {}. The first is of {} {}. They are not offered, and new automated ones are taken.",
         recent.len(), first.record.kind, first.record.resource
@@ -214,9 +216,9 @@ mod tests {
     fn format_1_is_read() {
         let json = r#"{"v":1,"r":{"kind":"instance","resource":"shop","since":5,
             "set_aside":{"key":"rds/snapshot/a","json":"{}","sample":["a/0"],"manifest":"m"}}}"#;
-        let mut draft = CatalogDraft::of(&View::default());
+        let mut draft = CatalogWorkingCopy::of(&View::default());
         assert!(draft.put_back("region/missing-backup/a", json));
-        let read: MissingBackup = draft.read("a").unwrap().unwrap();
+        let read: MissingBackupRecord = draft.read("a").unwrap().unwrap();
         assert_eq!(read.set_aside.unwrap().sample, ["a/0"]);
     }
 }

@@ -5,7 +5,8 @@ use std::path::Path;
 use quorate_base::NodeId;
 use quorate_installation::region_setup::make_open_folder;
 use quorate_region::{
-    CachedNodeDirectory, CertificateAuthority, NodeDirectory, PeerRole, ProcessIdentity, RegionMap,
+    CachedNodeDirectory, CertificateAuthority, InitialRegionLayout, NodeDirectoryUpdates,
+    ProcessIdentity, ProcessRole,
 };
 
 /// How far a disaster recovery advances the node directory's version and the join tokens' generations. It must pass any value that
@@ -14,14 +15,14 @@ pub(crate) const GAP: u32 = 1_000;
 
 /// Revokes all earlier join tokens of these nodes and of their hosts' gateways.
 pub(crate) fn revoke_tokens<'a>(
-    directory: &mut NodeDirectory,
+    directory: &mut NodeDirectoryUpdates,
     nodes: impl IntoIterator<Item = &'a NodeId>,
     gap: u32,
 ) {
     directory.version += u64::from(gap);
     for node in nodes {
-        directory.refuse(&PeerRole::Node(node.clone()), gap);
-        directory.refuse(&PeerRole::gateway_of(node), gap);
+        directory.refuse(&ProcessRole::Node(node.clone()), gap);
+        directory.refuse(&ProcessRole::gateway_of(node), gap);
     }
 }
 
@@ -35,9 +36,9 @@ pub(crate) fn directory_in(folder: &Path) -> std::io::Result<CachedNodeDirectory
 /// Writes a new identity that the region's directory of nodes accepts, and a copy of that directory beside it.
 pub(crate) fn issue(
     ca: &CertificateAuthority,
-    map: &RegionMap,
-    directory: &NodeDirectory,
-    role: PeerRole,
+    map: &InitialRegionLayout,
+    directory: &NodeDirectoryUpdates,
+    role: ProcessRole,
     file: &Path,
 ) -> anyhow::Result<()> {
     let folder = file.parent().expect("an identity lies in a folder");

@@ -12,27 +12,27 @@ use serde::{Deserialize, Serialize};
 
 use quorate_archive::Archive;
 use quorate_base::{NodeId, RegionName, UnixMillis};
-use quorate_cipher::{Cipher, Key};
-use quorate_control::{AwaitedNodes, CatalogDraft, DIRECTORY_ID, Endpoint, NodeRecord};
+use quorate_cipher::{Cipher, EncryptionKey};
+use quorate_control::{AwaitedNodes, CatalogWorkingCopy, DIRECTORY_ID, Endpoint, NodeRecord};
 use quorate_floating::find_answering;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::RootKeys;
-use quorate_installation::host::map_hosts;
+use quorate_installation::host_setup::map_hosts;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::network::EXPOSING_SERVICES;
+use quorate_installation::network_settings::EXPOSING_SERVICES;
 use quorate_installation::region_clients::voters;
 use quorate_installation::region_setup::{
     local_node, make_open_folder, make_own_folder, parse_node, save_map,
 };
 use quorate_network::{ApiAddress, return_foreign_endpoints};
-use quorate_region::{NodeDirectory, PeerRole, RegionMap, write_secret};
+use quorate_region::{InitialRegionLayout, NodeDirectoryUpdates, ProcessRole, write_secret};
 
 use crate::archive_key::BootstrapSecrets;
 use crate::backup_objects::probe;
 use crate::catalog_backup::{CatalogBackup, choose_histories};
 use crate::encryption::keys_of_copies;
 use crate::node_fencing::{GAP, issue, revoke_tokens};
-use crate::services::{ResourceRecovery, expected_outcomes};
+use crate::service_hooks::{ExpectedResourceRecovery, expected_outcomes};
 use crate::timeline::CatalogTimeline;
 
 const STAGE: &str = "restoring";
@@ -50,7 +50,7 @@ const HARMLESS: [&str; 7] = [
 /// The options of a region's restore from the archive.
 pub struct RestoreOptions {
     /// The archive's key.
-    pub key: Key,
+    pub key: EncryptionKey,
     /// This host's root keys, for the new nodes.
     pub root_keys: RootKeys,
     /// The ids of the catalog timelines to restore; each disaster recovery starts a new timeline. If empty, each region's latest.
@@ -63,7 +63,7 @@ pub struct RestoreOptions {
     /// Whether the restore goes ahead although some resources will fail, because their archive objects are missing.
     pub despite_damage: bool,
     /// The restored region's configuration. Endpoints keep only the addresses that it serves.
-    pub config: Config,
+    pub config: InstallationConfig,
 }
 
 /// The state of one region's restore from the archive, kept in its folder until all resources are restored.
@@ -79,7 +79,7 @@ pub struct RegionRestoreState {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_hosts: bool,
     /// The expected recovery outcome of each resource.
-    pub resources: Vec<ResourceRecovery>,
+    pub resources: Vec<ExpectedResourceRecovery>,
     /// The resources whose endpoints had addresses that the restored region does not serve.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub moved_endpoints: BTreeSet<String>,
@@ -87,7 +87,7 @@ pub struct RegionRestoreState {
 
 /// Takes the endpoints' servers away, and the addresses that the restored region lacks. Returns the resources that had those.
 fn reset_endpoints(
-    catalog: &mut CatalogDraft,
+    catalog: &mut CatalogWorkingCopy,
     options: &RestoreOptions,
 ) -> anyhow::Result<BTreeSet<String>> {
     catalog.change_all(|open: &mut Endpoint| {
@@ -103,7 +103,10 @@ fn reset_endpoints(
 
 /// Refuses a catalog whose floating addresses are still in use. The restored region would take one at the original's next failover,
 /// and with it the original's clients.
-async fn ensure_addresses_are_free(catalog: &CatalogDraft, config: &Config) -> anyhow::Result<()> {
+async fn ensure_addresses_are_free(
+    catalog: &CatalogWorkingCopy,
+    config: &InstallationConfig,
+) -> anyhow::Result<()> {
     const REMEDY: &str = "Stop the original, or give the restored region other floating_addresses";
     let pool = config.floating_pool();
     let of_endpoints = catalog.list::<Endpoint>()?.into_iter();
@@ -145,10 +148,10 @@ impl RegionRestoreState {
 
 struct RegionRestorePlan {
     restoration: RegionRestoreState,
-    catalog: CatalogDraft,
+    catalog: CatalogWorkingCopy,
     office: BootstrapSecrets,
-    map: RegionMap,
-    directory: NodeDirectory,
+    map: InitialRegionLayout,
+    directory: NodeDirectoryUpdates,
 }
 
 /// Recreates the regions whose backups the key decrypts, in an empty data folder. The archive is only read.
@@ -182,7 +185,7 @@ pub async fn recreate_regions(
     Ok(root.sync_all()?)
 }
 
-fn ensure_empty(layout: &DataFolder, key: &Key) -> anyhow::Result<()> {
+fn ensure_empty(layout: &DataFolder, key: &EncryptionKey) -> anyhow::Result<()> {
     if !layout.root().try_exists()? {
         return Ok(());
     }
@@ -253,7 +256,7 @@ impl RegionRestorePlan {
     ) -> anyhow::Result<RegionRestorePlan> {
         let mut catalog = copy.open(&options.key)?;
         let region = copy.region.clone();
-        let mut directory: NodeDirectory = catalog.read(DIRECTORY_ID)?.unwrap_or_default();
+        let mut directory: NodeDirectoryUpdates = catalog.read(DIRECTORY_ID)?.unwrap_or_default();
         let former = catalog
             .list::<NodeRecord>()?
             .into_iter()
@@ -277,7 +280,7 @@ impl RegionRestorePlan {
                 .map(|node| parse_node(&region, node))
                 .collect()
         };
-        let map = RegionMap {
+        let map = InitialRegionLayout {
             region: region.clone(),
             nodes: nodes?,
         };
@@ -329,7 +332,7 @@ impl RegionRestorePlan {
         let ca = &self.office.ca;
         let map = &self.map;
         let region = &self.map.region;
-        let gateway = PeerRole::Gateway(String::from("gateway-1"));
+        let gateway = ProcessRole::Gateway(String::from("gateway-1"));
         issue(
             ca,
             map,
@@ -349,7 +352,7 @@ impl RegionRestorePlan {
                 ca,
                 map,
                 &self.directory,
-                PeerRole::Node(node.id.clone()),
+                ProcessRole::Node(node.id.clone()),
                 &folder.join("identity"),
             )?;
             if node.voter {
@@ -392,7 +395,7 @@ mod tests {
             nodes: zones.iter().map(node).collect(),
             hosts: Vec::new(),
             despite_damage: false,
-            config: Config::default(),
+            config: InstallationConfig::default(),
         };
         plan_all(
             &DataFolder::new(Some(folder.path().into()))?,
@@ -408,11 +411,11 @@ mod tests {
         let catalog = &plans[0].catalog;
         let history: CatalogTimeline = catalog.read(CatalogTimeline::ID).unwrap().unwrap();
         assert_eq!(history.owns, [Some(history.id)].into());
-        let directory: NodeDirectory = catalog.read(DIRECTORY_ID).unwrap().unwrap();
+        let directory: NodeDirectoryUpdates = catalog.read(DIRECTORY_ID).unwrap().unwrap();
         let awaited: AwaitedNodes = catalog.read(AwaitedNodes::ID).unwrap().unwrap();
         assert_eq!(awaited.0.len(), 3);
         for node in awaited.0 {
-            let generations = directory.generations(&PeerRole::Node(node).certificate_name());
+            let generations = directory.generations(&ProcessRole::Node(node).certificate_name());
             assert!(generations.accepted > 0 && generations.issued == generations.accepted);
         }
     }

@@ -9,13 +9,14 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_base::{AccountId, RegionName, UnixMillis};
 use quorate_control::{
-    BackupDamage, Catalog, CatalogDraft, CatalogError, CatalogReplica, DamageRemedy, Lease, Record,
+    BackupDamage, Catalog, CatalogError, CatalogReplica, CatalogWorkingCopy, DamageRemedy,
+    NodeLeaseHandle, Record,
 };
 use quorate_region::transport::RpcRouter;
 
 use crate::backup_objects::names;
 use crate::missing_backups::{change, withdraw};
-use crate::services::{ListedBackup, listed};
+use crate::service_hooks::{ListedBackup, listed};
 
 /// The RPC method that verifies a resource's backups now. It takes the resource's kind and name, and returns [`ArchiveScrubResult`].
 pub const SCRUB_METHOD: &str = "recovery.scrub";
@@ -51,7 +52,7 @@ pub struct ArchiveScrubResult {
 
 /// Verifies the backups of a region.
 #[derive(Clone)]
-pub struct ArchiveScrub {
+pub struct ArchiveScrubber {
     /// The region's archive.
     pub archive: Archive,
     /// Its catalog.
@@ -62,7 +63,7 @@ pub struct ArchiveScrub {
     pub account: AccountId,
 }
 
-impl ArchiveScrub {
+impl ArchiveScrubber {
     /// Registers [`SCRUB_METHOD`].
     pub fn route(&self, router: &mut RpcRouter) {
         let scrub = self.clone();
@@ -79,7 +80,7 @@ impl ArchiveScrub {
     }
 
     /// Verifies a share of the objects in each period, while `voter` leads the catalog. Runs until the future is dropped.
-    pub async fn run(self, voter: Arc<CatalogReplica>, lease: Lease, every_ms: u64) {
+    pub async fn run(self, voter: Arc<CatalogReplica>, lease: NodeLeaseHandle, every_ms: u64) {
         let Some(first) = UnixMillis::now().0.checked_div(every_ms) else {
             return std::future::pending().await;
         };
@@ -133,7 +134,7 @@ impl ArchiveScrub {
         let is_due = |name: &ObjectName| is_due(name) || known.contains_key(name.as_str());
         // Snapshots share objects, and each is read only once.
         let (mut findings, mut intact) = (ArchiveScrubResult::default(), BTreeSet::new());
-        for backup in listed(&CatalogDraft::of(self.catalog.view()))?
+        for backup in listed(&CatalogWorkingCopy::of(self.catalog.view()))?
             .into_iter()
             .filter(is_chosen)
         {
@@ -208,18 +209,18 @@ impl ArchiveScrub {
         why: &str,
         is_known: bool,
     ) -> Result<bool, CatalogError> {
-        let has_it = |draft: &CatalogDraft| {
+        let has_it = |draft: &CatalogWorkingCopy| {
             let is_same = |it: &ListedBackup| {
                 let (now, then) = (&it.backup.objects, &listed.backup.objects);
                 let is_named = |names: &[String]| names.iter().any(|it| it == name);
                 now.manifest == then.manifest && is_named(&now.names) == is_named(&then.names)
             };
-            let mut backups = crate::services::listed(draft)?.into_iter();
+            let mut backups = crate::service_hooks::listed(draft)?.into_iter();
             Ok::<_, CatalogError>(
                 backups.any(|it| it.backup.id == listed.backup.id && is_same(&it)),
             )
         };
-        if !has_it(&CatalogDraft::of(self.catalog.current_view().await?))? {
+        if !has_it(&CatalogWorkingCopy::of(self.catalog.current_view().await?))? {
             return Ok(false);
         }
         let damage = BackupDamage {

@@ -12,49 +12,49 @@ use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_cipher::Cipher;
-use quorate_consensus::Voter;
-use quorate_control::{CatalogDraft, DIRECTORY_ID, NodeRecord};
+use quorate_consensus::VoterContact;
+use quorate_control::{CatalogWorkingCopy, DIRECTORY_ID, NodeRecord};
 use quorate_installation::data_key::{RootKeys, unlock_tables};
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_setup::{load_ca, load_map, make_own_folder};
-use quorate_region::{NodeDirectory, PeerRole, ProcessIdentity};
+use quorate_region::{NodeDirectoryUpdates, ProcessIdentity, ProcessRole};
 
 use crate::node_fencing::{GAP, directory_in, issue, revoke_tokens};
-use crate::services::{ResourceRecovery, expected_outcomes};
+use crate::service_hooks::{ExpectedResourceRecovery, expected_outcomes};
 use crate::timeline::CatalogTimeline;
 
 /// Timeout for checking whether the supposedly lost zones still respond.
 const LIVENESS_WAIT: Duration = Duration::from_secs(3);
 
 /// The plan for recovering a region from its one surviving zone, for the nodes in one data folder.
-pub struct SurvivingZoneRecovery {
+pub struct SurvivingZonePlan {
     layout: DataFolder,
     root_keys: RootKeys,
     zone: ZoneName,
-    survivors: Vec<Voter>,
-    directory: NodeDirectory,
+    survivors: Vec<VoterContact>,
+    directory: NodeDirectoryUpdates,
     /// The surviving zone's catalog voter, and its copy of the catalog. None if this host does not hold that voter.
-    catalog: Option<(Voter, CatalogDraft)>,
+    catalog: Option<(VoterContact, CatalogWorkingCopy)>,
     /// The lost nodes, which are fenced permanently.
     pub lost: BTreeSet<NodeId>,
     /// The expected recovery outcome of each resource; empty on a host without the surviving zone's catalog voter.
-    pub resources: Vec<ResourceRecovery>,
+    pub resources: Vec<ExpectedResourceRecovery>,
 }
 
-impl SurvivingZoneRecovery {
+impl SurvivingZonePlan {
     /// Plans a region's recovery from the data of its surviving zone. Changes nothing.
     pub async fn plan(
         layout: &DataFolder,
         root_keys: RootKeys,
         zone: &ZoneName,
-    ) -> anyhow::Result<SurvivingZoneRecovery> {
-        let mut plan = SurvivingZoneRecovery {
+    ) -> anyhow::Result<SurvivingZonePlan> {
+        let mut plan = SurvivingZonePlan {
             layout: layout.clone(),
             root_keys,
             zone: zone.clone(),
             survivors: Vec::new(),
-            directory: NodeDirectory::default(),
+            directory: NodeDirectoryUpdates::default(),
             catalog: None,
             lost: BTreeSet::new(),
             resources: Vec::new(),
@@ -71,7 +71,7 @@ impl SurvivingZoneRecovery {
             "{} has no node of {zone}",
             layout.root().display()
         );
-        let region = GatewayRegion::follow(layout, &zone.region())?;
+        let region = GatewayRegionClients::follow(layout, &zone.region())?;
         if let Ok(Ok(sessions)) =
             tokio::time::timeout(LIVENESS_WAIT, region.remote.sessions()).await
         {
@@ -102,7 +102,7 @@ impl SurvivingZoneRecovery {
             .map
             .node(&node)
             .context("the identity is another node's")?;
-        let own = Voter {
+        let own = VoterContact {
             node: node.clone(),
             address: info.address,
         };
@@ -117,7 +117,7 @@ impl SurvivingZoneRecovery {
         let log = folder.join("raft");
         let lacks = format!("{node} has no copy of the catalog");
         ensure!(log.exists(), lacks);
-        let read = CatalogDraft::of_log(&log, &cipher).await;
+        let read = CatalogWorkingCopy::of_log(&log, &cipher).await;
         let mut catalog = read.map_err(|why| {
             anyhow!("the catalog of {node} cannot be read ({why}). Is the node stopped?")
         })?;
@@ -136,7 +136,7 @@ impl SurvivingZoneRecovery {
         Ok(())
     }
 
-    fn learn(&mut self, directory: NodeDirectory) {
+    fn learn(&mut self, directory: NodeDirectoryUpdates) {
         if directory.version > self.directory.version {
             self.directory = directory;
         }
@@ -151,7 +151,7 @@ impl SurvivingZoneRecovery {
             let folder = self.layout.node(&own.node);
             directory_in(&folder)?.learn(&self.directory)?;
             // It must not wait for the lost zones, although they were ahead of it.
-            match std::fs::remove_file(folder.join(crate::voter_progress::FILE)) {
+            match std::fs::remove_file(folder.join(crate::stale_voter_check::FILE)) {
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                 removed => removed?,
             }
@@ -216,7 +216,7 @@ impl SurvivingZoneRecovery {
                 &ca,
                 &map,
                 &self.directory,
-                PeerRole::Node(node.id.clone()),
+                ProcessRole::Node(node.id.clone()),
                 &folder.join("identity"),
             )?;
         }

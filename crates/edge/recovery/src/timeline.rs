@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Catalog, CatalogDraft, CatalogError, Record};
+use quorate_control::{Catalog, CatalogError, CatalogWorkingCopy, Record};
 
-use crate::services::SERVICES;
+use crate::service_hooks::SERVICES;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CatalogTimeline {
@@ -54,7 +54,7 @@ impl CatalogTimeline {
     /// only if the old region `is_over` for certain.
     pub(crate) fn fork(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         is_over: bool,
     ) -> Result<(), CatalogError> {
         let id = rand::random();
@@ -120,14 +120,14 @@ mod tests {
     #[tokio::test]
     async fn a_fork_owns_older_objects_only_if_their_history_is_over_or_adopted() {
         for (is_over, owned) in [(false, &[][..]), (true, &[None, Some(42)])] {
-            let mut draft = CatalogDraft::default();
+            let mut draft = CatalogWorkingCopy::default();
             history(42, 9).fork(&mut draft, is_over).unwrap();
             let mut next: CatalogTimeline = draft.read(CatalogTimeline::ID).unwrap().unwrap();
             assert!(next.borrows() && next.owns.remove(&Some(next.id)));
             assert_eq!(Vec::from_iter(next.owns), owned);
             let catalog = Catalog::in_memory();
             catalog
-                .commit(draft.changes_since(&CatalogDraft::default()))
+                .commit(draft.changes_since(&CatalogWorkingCopy::default()))
                 .await
                 .unwrap();
             adopt(&catalog).await.unwrap();

@@ -7,12 +7,12 @@
 //! Owns the BPF map and program, and how established connections are found and cut. Must not know what an endpoint is.
 //!
 //! Invariants
-//! - Nothing stays in the kernel once a [`Steering`] is dropped or its process has ended, however it ended: program and map live
+//! - Nothing stays in the kernel once a [`BpfSteeringProgram`] is dropped or its process has ended, however it ended: program and map live
 //!   as long as its descriptors. Established connections continue.
 //! - A server that ends takes its socket out of the map by itself: new connections then reach whoever listens on the address.
 
 mod bpf;
-mod listener;
+mod foreign_listeners;
 mod sockets;
 
 use std::io::{self, ErrorKind, Read};
@@ -20,9 +20,9 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
-pub use listener::find_listener;
+pub use foreign_listeners::find_listener;
 pub use sockets::{
-    SocketOwner, TcpConnection, all_connections, connections, cut, listening_addresses,
+    LocalTcpSocket, ServerSocketOwner, all_connections, connections, cut, listening_addresses,
 };
 
 /// Timeout for each step of the startup self-test, which normally completes at once.
@@ -30,21 +30,21 @@ const TRIAL: Duration = Duration::from_secs(2);
 
 /// The BPF program and map that steer connections, in the network namespace where this process started.
 #[derive(Debug)]
-pub struct Steering {
+pub struct BpfSteeringProgram {
     map: OwnedFd,
     _link: OwnedFd,
 }
 
-impl Steering {
+impl BpfSteeringProgram {
     /// Attaches the BPF program, and runs a self-test of the kernel's support.
     ///
     /// # Errors
     /// The kernel's error: permission denied, or no support.
-    pub fn start() -> io::Result<Steering> {
+    pub fn start() -> io::Result<BpfSteeringProgram> {
         let map = bpf::make_map()?;
         let program = bpf::load_program(map.as_fd())?;
         let network = std::fs::File::open("/proc/self/ns/net")?;
-        let steering = Steering {
+        let steering = BpfSteeringProgram {
             _link: bpf::attach(program.as_fd(), network.as_fd())?,
             map,
         };

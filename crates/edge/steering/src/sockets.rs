@@ -23,13 +23,13 @@ const ANSWER_BYTES: usize = 64 << 10;
 
 /// This host's socket of a TCP connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TcpConnection {
+pub struct LocalTcpSocket {
     id: SocketId,
     /// The socket's owner.
-    pub owner: SocketOwner,
+    pub owner: ServerSocketOwner,
 }
 
-impl TcpConnection {
+impl LocalTcpSocket {
     /// The address of this host's end.
     #[must_use]
     pub fn local(&self) -> SocketAddr {
@@ -52,7 +52,7 @@ fn local_address(id: &SocketId) -> SocketAddr {
 
 /// The owner of a connection's server-side socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SocketOwner {
+pub enum ServerSocketOwner {
     /// The socket has no owner, because the server has not accepted the connection yet.
     Nobody,
     /// A process with this user id owns the socket.
@@ -63,7 +63,7 @@ pub enum SocketOwner {
 ///
 /// # Errors
 /// Whatever the kernel says.
-pub fn connections(at: SocketAddr) -> io::Result<Vec<TcpConnection>> {
+pub fn connections(at: SocketAddr) -> io::Result<Vec<LocalTcpSocket>> {
     let mut all = all_connections()?;
     all.retain(|connection| connection.local() == at);
     Ok(all)
@@ -73,13 +73,13 @@ pub fn connections(at: SocketAddr) -> io::Result<Vec<TcpConnection>> {
 ///
 /// # Errors
 /// Whatever the kernel says.
-pub fn all_connections() -> io::Result<Vec<TcpConnection>> {
+pub fn all_connections() -> io::Result<Vec<LocalTcpSocket>> {
     let states = !(StateFlags::LISTEN | StateFlags::TIME_WAIT | StateFlags::CLOSE);
     let sockets = sockets(states & StateFlags::all())?.into_iter();
-    let connections = sockets.map(|socket| TcpConnection {
+    let connections = sockets.map(|socket| LocalTcpSocket {
         owner: match socket.header.inode {
-            0 => SocketOwner::Nobody,
-            _ => SocketOwner::User(socket.header.uid),
+            0 => ServerSocketOwner::Nobody,
+            _ => ServerSocketOwner::User(socket.header.uid),
         },
         id: socket.header.socket_id,
     });
@@ -90,7 +90,7 @@ pub fn all_connections() -> io::Result<Vec<TcpConnection>> {
 ///
 /// # Errors
 /// Whatever the kernel says.
-pub fn cut(connection: &TcpConnection) -> io::Result<()> {
+pub fn cut(connection: &LocalTcpSocket) -> io::Result<()> {
     let request = InetRequest {
         socket_id: connection.id.clone(),
         ..request(connection.id.source_address.is_ipv6(), StateFlags::all())

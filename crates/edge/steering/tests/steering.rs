@@ -7,13 +7,13 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-use quorate_steering::{SocketOwner, Steering, connections, cut, find_listener};
+use quorate_steering::{BpfSteeringProgram, ServerSocketOwner, connections, cut, find_listener};
 
 const DEADLINE: Duration = Duration::from_secs(10);
 
 /// Starts connection steering. None if this process lacks the privileges, in which case the test is skipped.
-fn steering() -> Option<Steering> {
-    match Steering::start() {
+fn steering() -> Option<BpfSteeringProgram> {
+    match BpfSteeringProgram::start() {
         Ok(steering) => Some(steering),
         Err(error) => {
             assert_eq!(error.kind(), ErrorKind::PermissionDenied, "{error}");
@@ -87,7 +87,11 @@ fn a_connection_is_cut_whatever_its_server_does() {
     let _taken = server.accept().unwrap();
     let standing = connections(at).unwrap();
     assert_eq!(standing.len(), 2);
-    assert!(standing.iter().any(|c| c.owner == SocketOwner::Nobody));
+    assert!(
+        standing
+            .iter()
+            .any(|c| c.owner == ServerSocketOwner::Nobody)
+    );
     for connection in &standing {
         cut(connection).unwrap();
         cut(connection).unwrap();

@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_cloudwatch::MetricHistory;
+use quorate_cloudwatch::MetricHistoryClient;
 use quorate_control::RemoteCatalog;
 use quorate_dynamodb::api::ApiCallCounters;
 use quorate_dynamodb::status_report::TableStatusCollector;
@@ -23,12 +23,12 @@ use quorate_gateway::front_door::MetricsPage;
 use quorate_gateway::relay::Relay;
 use quorate_metrics::MetricBatch;
 
-use crate::metrics::health::HealthSamples;
-use crate::status::{NodeStatus, RegionStatus, ResourceStatus, region_status};
+use crate::metrics::health::HealthGaugeSamples;
+use crate::status::{MemberStatusRow, NodeStatus, RegionStatus, region_status};
 
 pub use cloudwatch::record_status;
 pub use disks::{report_disk, report_retired};
-pub use resources::ResourceHealth;
+pub use resources::ResourceMemberHealth;
 
 /// The interval at which the metrics page refreshes a region's status from the catalog's leader.
 const REFRESH_EVERY: Duration = Duration::from_secs(5);
@@ -37,20 +37,20 @@ const REFRESH_EVERY: Duration = Duration::from_secs(5);
 const READ_WITHIN: Duration = Duration::from_secs(90);
 
 /// The gateway's Prometheus metrics page, with the counters and cached region statuses that it is rendered from.
-pub struct PrometheusPage {
+pub struct PrometheusExporter {
     relay: Relay,
     counters: Arc<ApiCallCounters>,
     regions: Mutex<BTreeMap<RegionName, RegionStatus>>,
-    health: Mutex<BTreeMap<RegionName, HealthSamples>>,
+    health: Mutex<BTreeMap<RegionName, HealthGaugeSamples>>,
     newest: Mutex<BTreeMap<RegionName, MetricBatch>>,
     /// When the metrics page was last scraped; none before the first scrape.
     read_at: Mutex<Option<Instant>>,
 }
 
-impl PrometheusPage {
+impl PrometheusExporter {
     /// Creates the gateway's Prometheus metrics page, with no region added yet.
-    pub fn new(relay: Relay, counters: Arc<ApiCallCounters>) -> PrometheusPage {
-        PrometheusPage {
+    pub fn new(relay: Relay, counters: Arc<ApiCallCounters>) -> PrometheusExporter {
+        PrometheusExporter {
             relay,
             counters,
             regions: Mutex::default(),
@@ -66,19 +66,19 @@ impl PrometheusPage {
         region: RegionName,
         remote: Arc<RemoteCatalog>,
         surveyor: TableStatusCollector,
-        history: Arc<MetricHistory>,
+        history: Arc<MetricHistoryClient>,
     ) {
         loop {
             let surveyor = self.is_read().then_some(&surveyor);
             let seen = async {
                 let status = region_status(&region, &remote, surveyor).await?;
-                anyhow::Ok((HealthSamples::gather(&status, &remote).await?, status))
+                anyhow::Ok((HealthGaugeSamples::gather(&status, &remote).await?, status))
             };
             match seen.await {
                 Ok((samples, status)) => self.take(&region, samples, Some(status)),
                 Err(error) => {
                     tracing::debug!(%region, %error, "the metrics page shows the catalog as down");
-                    self.take(&region, HealthSamples::unanswered(), None);
+                    self.take(&region, HealthGaugeSamples::unanswered(), None);
                 }
             }
             self.take_newest(&region, &history).await;
@@ -87,14 +87,14 @@ impl PrometheusPage {
     }
 }
 
-impl PrometheusPage {
+impl PrometheusExporter {
     /// Whether the metrics page was scraped recently. Only then are nodes queried about their DynamoDB partitions.
     fn is_read(&self) -> bool {
         let read_at = self.read_at.lock().expect("no holder of the lock panics");
         read_at.is_some_and(|at| at.elapsed() < READ_WITHIN)
     }
 
-    async fn take_newest(&self, region: &RegionName, history: &MetricHistory) {
+    async fn take_newest(&self, region: &RegionName, history: &MetricHistoryClient) {
         let since_s =
             UnixMillis::now().seconds() - 2 * history.recorder.minute_s() - history.delay_s();
         let mut newest = MetricBatch::default();
@@ -113,7 +113,7 @@ impl PrometheusPage {
     }
 
     /// Stores a region's latest samples and status. Without a new status, the old one is removed instead of served stale.
-    fn take(&self, region: &RegionName, samples: HealthSamples, status: Option<RegionStatus>) {
+    fn take(&self, region: &RegionName, samples: HealthGaugeSamples, status: Option<RegionStatus>) {
         let health = self.health.lock();
         health
             .expect("no holder of the lock panics")
@@ -126,7 +126,7 @@ impl PrometheusPage {
     }
 }
 
-impl PrometheusPage {
+impl PrometheusExporter {
     /// Renders the metrics page. The call counts as a scrape only if `is_interested`, since a scrape makes the gateway query all
     /// DynamoDB partitions.
     pub fn page(&self, is_interested: bool) -> String {
@@ -150,7 +150,7 @@ impl PrometheusPage {
     }
 }
 
-impl MetricsPage for PrometheusPage {
+impl MetricsPage for PrometheusExporter {
     fn render(&self) -> String {
         self.page(true)
     }
@@ -249,7 +249,7 @@ fn region_families(page: &mut String, regions: &BTreeMap<RegionName, RegionStatu
 }
 
 /// Extracts one metric from a member's status, if it has it.
-type MemberMetricFn = fn(&ResourceStatus) -> Option<u64>;
+type MemberMetricFn = fn(&MemberStatusRow) -> Option<u64>;
 
 const MEMBER_FAMILIES: [(&str, &str, MemberMetricFn); 5] = [
     (

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::{NameError, RegionName};
+use crate::location_names::{InvalidNameError, RegionName};
 
 /// The twelve digits of an AWS account.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -102,7 +102,9 @@ impl FromStr for Arn {
         }
         Ok(Arn {
             service: next()?.to_owned(),
-            region: next()?.parse().map_err(|e: NameError| e.to_string())?,
+            region: next()?
+                .parse()
+                .map_err(|e: InvalidNameError| e.to_string())?,
             account: next()?.parse()?,
             resource: next()?.to_owned(),
         })

@@ -6,9 +6,9 @@ mod arn;
 mod backoff;
 mod boxed_future;
 mod epoch;
+mod location_names;
 mod maintenance_window;
-mod names;
-mod port;
+mod port_reservation;
 mod random_id;
 mod time;
 
@@ -16,10 +16,11 @@ pub use arn::{AccountId, Arn};
 pub use backoff::Backoff;
 pub use boxed_future::BoxedFuture;
 pub use epoch::{Epoch, Revision};
+pub use location_names::{InvalidNameError, NodeId, RegionName, ZoneName};
 pub use maintenance_window::{
-    BackupWindowHour, InvalidWindow, check_windows, daily_window_began, is_within_window,
+    DefaultBackupWindowHour, WindowValidationError, check_windows, daily_window_began,
+    is_within_window,
 };
-pub use names::{NameError, NodeId, RegionName, ZoneName};
-pub use port::reserve_loopback_port;
+pub use port_reservation::reserve_loopback_port;
 pub use random_id::new_uuid;
 pub use time::UnixMillis;

@@ -14,24 +14,24 @@ const EPOCH_DAY: u64 = 3;
 /// The hour, in UTC, at which the default daily window begins. The default weekly one begins an hour later on Sunday.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "u64")]
-pub struct BackupWindowHour(u64);
+pub struct DefaultBackupWindowHour(u64);
 
-impl Default for BackupWindowHour {
-    fn default() -> BackupWindowHour {
-        BackupWindowHour(4)
+impl Default for DefaultBackupWindowHour {
+    fn default() -> DefaultBackupWindowHour {
+        DefaultBackupWindowHour(4)
     }
 }
 
-impl TryFrom<u64> for BackupWindowHour {
+impl TryFrom<u64> for DefaultBackupWindowHour {
     type Error = &'static str;
 
-    fn try_from(hour: u64) -> Result<BackupWindowHour, Self::Error> {
-        let valid = (hour < 24).then_some(BackupWindowHour(hour));
+    fn try_from(hour: u64) -> Result<DefaultBackupWindowHour, Self::Error> {
+        let valid = (hour < 24).then_some(DefaultBackupWindowHour(hour));
         valid.ok_or("must be an hour from 0 to 23")
     }
 }
 
-impl BackupWindowHour {
+impl DefaultBackupWindowHour {
     /// Chooses a new resource's backup and maintenance windows. An unspecified one lasts `minutes`, and moves to a later hour if
     /// it would overlap the other.
     #[must_use]
@@ -69,7 +69,7 @@ impl BackupWindowHour {
 
 /// Why a pair of backup and maintenance windows is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum InvalidWindow {
+pub enum WindowValidationError {
     /// The daily backup window is malformed or too short.
     Daily,
     /// The weekly maintenance window is malformed or too short.
@@ -95,14 +95,14 @@ pub fn check_windows(
     daily: &str,
     weekly: &str,
     minutes_min: u64,
-) -> Result<(String, String), InvalidWindow> {
+) -> Result<(String, String), WindowValidationError> {
     let is_long = |span: &RecurringWindow| span.minutes >= minutes_min;
     let daily = daily_span(daily)
         .filter(is_long)
-        .ok_or(InvalidWindow::Daily)?;
+        .ok_or(WindowValidationError::Daily)?;
     let weekly = weekly_span(weekly)
         .filter(is_long)
-        .ok_or(InvalidWindow::Weekly)?;
+        .ok_or(WindowValidationError::Weekly)?;
     let overlap = (0..7).any(|day| {
         let daily = RecurringWindow {
             from: daily.from + day * MINUTES_A_DAY,
@@ -112,7 +112,7 @@ pub fn check_windows(
         daily.holds(weekly.from) || weekly.holds(daily.from)
     });
     if overlap {
-        return Err(InvalidWindow::Overlap);
+        return Err(WindowValidationError::Overlap);
     }
     Ok((daily.text(), weekly.text()))
 }
@@ -233,10 +233,10 @@ mod tests {
             ),
             (4, Some("never"), None, 30, "never sun:05:00-sun:05:30"),
         ] {
-            let (daily, weekly) = BackupWindowHour(hour).windows(daily, weekly, minutes);
+            let (daily, weekly) = DefaultBackupWindowHour(hour).windows(daily, weekly, minutes);
             assert_eq!(format!("{daily} {weekly}"), expected);
         }
-        assert!(BackupWindowHour::try_from(24).is_err());
+        assert!(DefaultBackupWindowHour::try_from(24).is_err());
     }
 
     #[test]
@@ -284,21 +284,25 @@ mod tests {
         for (daily, weekly, found) in [
             ("04:00-04:30", weekly, Ok(())),
             ("23:45-00:15", "Sun:23:00-Sun:23:30", Ok(())),
-            ("04:00-04:20", weekly, Err(InvalidWindow::Daily)),
-            ("4:0-05:00", weekly, Err(InvalidWindow::Daily)),
-            ("24:00-25:00", weekly, Err(InvalidWindow::Daily)),
-            ("04:00-04:30", "sun:05:00", Err(InvalidWindow::Weekly)),
+            ("04:00-04:20", weekly, Err(WindowValidationError::Daily)),
+            ("4:0-05:00", weekly, Err(WindowValidationError::Daily)),
+            ("24:00-25:00", weekly, Err(WindowValidationError::Daily)),
+            (
+                "04:00-04:30",
+                "sun:05:00",
+                Err(WindowValidationError::Weekly),
+            ),
             (
                 "04:00-04:30",
                 "foo:05:00-foo:06:00",
-                Err(InvalidWindow::Weekly),
+                Err(WindowValidationError::Weekly),
             ),
-            ("05:15-05:45", weekly, Err(InvalidWindow::Overlap)),
-            ("04:30-05:01", weekly, Err(InvalidWindow::Overlap)),
+            ("05:15-05:45", weekly, Err(WindowValidationError::Overlap)),
+            ("04:30-05:01", weekly, Err(WindowValidationError::Overlap)),
             (
                 "23:45-00:15",
                 "mon:00:10-mon:01:00",
-                Err(InvalidWindow::Overlap),
+                Err(WindowValidationError::Overlap),
             ),
         ] {
             assert_eq!(

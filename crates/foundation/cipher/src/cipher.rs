@@ -13,7 +13,7 @@ use std::sync::{Arc, LazyLock, PoisonError, RwLock};
 
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, Tag, UnboundKey};
 
-use crate::key::{EncryptionError, Key};
+use crate::key::{EncryptionError, EncryptionKey};
 
 /// The bytes that encryption adds to a message.
 pub const TRAILER_BYTES: usize = 32;
@@ -32,7 +32,7 @@ pub(crate) type CiphertextTrailer = [u8; TRAILER_BYTES];
 pub struct Cipher(Arc<CipherState>);
 
 struct CipherState {
-    key: Key,
+    key: EncryptionKey,
     first: u128,
     encrypted: AtomicU64,
     by_salt: RwLock<BTreeMap<[u8; SALT_END], Arc<LessSafeKey>>>,
@@ -41,7 +41,7 @@ struct CipherState {
 impl Cipher {
     /// The cipher of a key.
     #[must_use]
-    pub fn new(key: Key) -> Cipher {
+    pub fn new(key: EncryptionKey) -> Cipher {
         Cipher(Arc::new(CipherState {
             key,
             first: rand::random(),
@@ -53,7 +53,7 @@ impl Cipher {
     /// A cipher whose key ends with this process, for temporary files and for tests.
     #[must_use]
     pub fn ephemeral() -> Cipher {
-        static CIPHER: LazyLock<Cipher> = LazyLock::new(|| Cipher::new(Key::random()));
+        static CIPHER: LazyLock<Cipher> = LazyLock::new(|| Cipher::new(EncryptionKey::random()));
         CIPHER.clone()
     }
 
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_message_opens_only_unchanged_with_its_key_and_context() {
-        let key = Key::random();
+        let key = EncryptionKey::random();
         let encrypted = Cipher::new(key.clone()).encrypt(b"row", b"message");
         let later = Cipher::new(key);
         assert_eq!(later.decrypt(b"row", &encrypted).unwrap(), b"message");
@@ -211,7 +211,7 @@ mod tests {
 
     #[test]
     fn a_counter_that_comes_round_has_another_salt() {
-        let cipher = Cipher::new(Key::random());
+        let cipher = Cipher::new(EncryptionKey::random());
         let first = cipher.encrypt(b"", b"message");
         assert_ne!(
             cipher.encrypt(b"", b"message")[TRAILER_BYTES..],
@@ -231,7 +231,7 @@ mod tests {
         )
         .unwrap();
         assert_eq!(
-            Cipher::new(Key([7; 32]))
+            Cipher::new(EncryptionKey([7; 32]))
                 .decrypt(b"row", &encrypted)
                 .unwrap(),
             b"message"

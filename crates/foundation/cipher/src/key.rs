@@ -17,7 +17,7 @@ const TEXT_PREFIX: &str = "quorate-key-1.";
 
 /// A secret of 256 bits.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Key(pub(crate) [u8; 32]);
+pub struct EncryptionKey(pub(crate) [u8; 32]);
 
 /// Why a key or a ciphertext cannot be used.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -30,7 +30,7 @@ pub enum EncryptionError {
     DoesNotOpen,
 }
 
-impl Key {
+impl EncryptionKey {
     /// Derives a 512-bit subkey for one purpose, the size that fscrypt takes.
     #[must_use]
     pub fn derive_wide(&self, purpose: &[u8]) -> [u8; 64] {
@@ -40,15 +40,15 @@ impl Key {
 
     /// A new key.
     #[must_use]
-    pub fn random() -> Key {
-        Key(rand::random())
+    pub fn random() -> EncryptionKey {
+        EncryptionKey(rand::random())
     }
 
     /// Derives a subkey for one purpose. The subkey reveals nothing about this key.
     #[must_use]
-    pub fn derive(&self, purpose: &[u8]) -> Key {
+    pub fn derive(&self, purpose: &[u8]) -> EncryptionKey {
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.0), purpose);
-        Key(tag.as_ref().try_into().expect("SHA-256 has 32 bytes"))
+        EncryptionKey(tag.as_ref().try_into().expect("SHA-256 has 32 bytes"))
     }
 
     /// A public name for this key.
@@ -100,11 +100,11 @@ impl From<EncryptionError> for std::io::Error {
     }
 }
 
-impl FromStr for Key {
+impl FromStr for EncryptionKey {
     type Err = EncryptionError;
 
     /// Parses the text of a key file, ignoring surrounding white space that an editor may have added.
-    fn from_str(text: &str) -> Result<Key, EncryptionError> {
+    fn from_str(text: &str) -> Result<EncryptionKey, EncryptionError> {
         let digits = text
             .trim_start_matches('\u{feff}')
             .trim()
@@ -112,11 +112,11 @@ impl FromStr for Key {
         let mut bytes = [0; 32];
         hex::decode_to_slice(digits.ok_or(EncryptionError::NoKey)?, &mut bytes)
             .map_err(|_| EncryptionError::NoKey)?;
-        Ok(Key(bytes))
+        Ok(EncryptionKey(bytes))
     }
 }
 
-impl fmt::Debug for Key {
+impl fmt::Debug for EncryptionKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Key(…)")
     }
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn only_the_key_opens_only_the_unchanged_bytes() {
-        let key = Key::random();
+        let key = EncryptionKey::random();
         let encrypted = key.encrypt(b"secret".to_vec());
         assert_eq!(key.decrypt(&encrypted).unwrap(), b"secret");
         assert_ne!(encrypted, key.encrypt(b"secret".to_vec()));
@@ -142,9 +142,12 @@ mod tests {
 
     #[test]
     fn a_key_file_is_read_as_editors_save_it() {
-        let key = Key::random();
+        let key = EncryptionKey::random();
         let text = key.reveal();
         assert_eq!(format!("\u{feff} {}\r\n", text.trim()).parse(), Ok(key));
-        assert_eq!(text[..40].parse::<Key>(), Err(EncryptionError::NoKey));
+        assert_eq!(
+            text[..40].parse::<EncryptionKey>(),
+            Err(EncryptionError::NoKey)
+        );
     }
 }

@@ -10,6 +10,6 @@ mod stream;
 
 pub use cipher::{Cipher, TRAILER_BYTES};
 pub use folder_marker::EncryptionMarkerFile;
-pub use key::{EncryptionError, Key};
-pub use scratch::{ScratchFile, ScratchPages, ScratchReader};
+pub use key::{EncryptionError, EncryptionKey};
+pub use scratch::{EncryptedPageSlots, ScratchFile, ScratchReader};
 pub use stream::{DecryptingReader, EncryptingWriter};

@@ -16,10 +16,10 @@ use crate::stream::{DecryptingReader, EncryptingWriter};
 pub struct ScratchFile(EncryptingWriter<Arc<File>>);
 
 /// Reads a [`ScratchFile`], and keeps it alive.
-pub type ScratchReader = DecryptingReader<ScratchRange>;
+pub type ScratchReader = DecryptingReader<ScratchRangeReader>;
 
 /// A reader's remaining byte range of a temporary file that several readers share.
-pub struct ScratchRange {
+pub struct ScratchRangeReader {
     file: Arc<File>,
     left: Range<u64>,
 }
@@ -51,7 +51,7 @@ impl ScratchFile {
     /// Reads all that was written since [`ScratchFile::end`] returned `start`.
     #[must_use]
     pub fn reader_from(&self, start: u64) -> ScratchReader {
-        let stretch = ScratchRange {
+        let stretch = ScratchRangeReader {
             file: self.0.to.clone(),
             left: start..self.end(),
         };
@@ -71,7 +71,7 @@ impl Write for ScratchFile {
     }
 }
 
-impl Read for ScratchRange {
+impl Read for ScratchRangeReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let length = usize::try_from(self.left.end - self.left.start)
             .unwrap_or(usize::MAX)
@@ -85,17 +85,17 @@ impl Read for ScratchRange {
 
 /// Encrypted fixed-size pages in numbered slots of a file. Their nonces and tags stay in memory, so that pages keep the disk's
 /// alignment.
-pub struct ScratchPages {
+pub struct EncryptedPageSlots {
     file: File,
     cipher: Cipher,
     trailers: Vec<CiphertextTrailer>,
 }
 
-impl ScratchPages {
+impl EncryptedPageSlots {
     /// Creates an encrypted page store in an empty file.
     #[must_use]
-    pub fn new(file: File) -> ScratchPages {
-        ScratchPages {
+    pub fn new(file: File) -> EncryptedPageSlots {
+        EncryptedPageSlots {
             file,
             cipher: Cipher::ephemeral(),
             trailers: Vec::new(),

@@ -13,7 +13,7 @@ use openraft::raft::{AppendEntriesRequest, VoteResponse};
 use openraft::{Raft, RaftLogId, RaftTypeConfig};
 use tokio::time::{Instant, sleep};
 
-use crate::types::{Voter, VoterId};
+use crate::single_group_types::{VoterContact, VoterId};
 
 /// After a restart, how long a Raft candidate with a majority still waits for a voter that does not answer.
 const SILENT_WAIT: Duration = Duration::from_secs(3);
@@ -22,7 +22,7 @@ const AHEAD_WAIT: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(40);
 
 /// A voter's state for its first election after a restart; none once it has led or caught up.
-pub(crate) struct FirstElection(Mutex<Option<PendingVoteReplies>>);
+pub(crate) struct PostRestartElection(Mutex<Option<PendingVoteReplies>>);
 
 #[derive(Default)]
 struct PendingVoteReplies {
@@ -31,9 +31,9 @@ struct PendingVoteReplies {
     waits: BTreeMap<VoterId, Duration>,
 }
 
-impl FirstElection {
-    pub(crate) fn new(has_restarted: bool) -> FirstElection {
-        FirstElection(Mutex::new(has_restarted.then(PendingVoteReplies::default)))
+impl PostRestartElection {
+    pub(crate) fn new(has_restarted: bool) -> PostRestartElection {
+        PostRestartElection(Mutex::new(has_restarted.then(PendingVoteReplies::default)))
     }
 
     /// Records the Raft voters whose replies the first election after a restart must wait for: those in the log, or `founders` if
@@ -43,7 +43,7 @@ impl FirstElection {
         &self,
         raft: &Raft<C>,
         own: VoterId,
-        founders: &[Voter],
+        founders: &[VoterContact],
     ) -> Result<(), Fatal<VoterId>>
     where
         C: RaftTypeConfig<NodeId = VoterId>,
@@ -52,7 +52,7 @@ impl FirstElection {
             .with_raft_state(|state| Vec::from_iter(state.membership_state.effective().voter_ids()))
             .await?;
         if voters.is_empty() {
-            voters.extend(founders.iter().map(Voter::id));
+            voters.extend(founders.iter().map(VoterContact::id));
         }
         self.expect(voters.into_iter().filter(|voter| *voter != own));
         Ok(())
@@ -165,7 +165,7 @@ mod tests {
 
     /// Measures how many seconds a restarted candidate, whose log ends at index 5, holds back the second voter's vote. `third` is
     /// the third voter's last log index; none if it does not answer.
-    async fn delay_s(election: &FirstElection, third: Option<u64>) -> u64 {
+    async fn delay_s(election: &PostRestartElection, third: Option<u64>) -> u64 {
         let at = |index| Some(LogId::new(LeaderId::new(1, 1), index));
         let answer = |index: Option<u64>| async move {
             sleep(Duration::from_millis(1)).await;
@@ -202,8 +202,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_a_restarted_candidate_waits_for_a_log_that_may_be_ahead() {
         for (third, expected_s) in [(Some(5), 0), (None, 3), (Some(6), 10)] {
-            assert_eq!(delay_s(&FirstElection::new(true), third).await, expected_s);
-            let has_followed = FirstElection::new(true);
+            assert_eq!(
+                delay_s(&PostRestartElection::new(true), third).await,
+                expected_s
+            );
+            let has_followed = PostRestartElection::new(true);
             has_followed.end();
             assert_eq!(delay_s(&has_followed, third).await, 0);
         }

@@ -1,6 +1,6 @@
 //! Raft groups with a durable log: the only user of openraft.
 //!
-//! Owns agreement on an order of commands and their durability. Must not know what a command means. There is one `RaftGroup` by
+//! Owns agreement on an order of commands and their durability. Must not know what a command means. There is one `SingleGroupVoter` by
 //! itself, with its state in memory, and a `MultiRaftHost` of many groups that share a log, each with a state machine that keeps its state
 //! on disk.
 //!
@@ -13,22 +13,22 @@
 #![allow(clippy::result_large_err)]
 
 mod first_election;
-mod group;
 mod host;
-mod log;
 mod lost_log;
-mod network;
+mod memory_state_machine;
 mod offline;
-mod state_machine;
-mod types;
+mod single_group;
+mod single_group_log;
+mod single_group_network;
+mod single_group_types;
 
-pub use group::{GroupConfig, GroupError, Leadership, RaftGroup};
 pub use host::{
-    DurableStateMachine, GroupId, GroupProgress, HostedGroup, InitialVoters, InjectedFaults,
-    LogDisk, LogKeyspace, LogRowChange, LogRows, LoggedCommand, MultiRaftHost, PendingCommand,
-    RaftHostConfig, ReadPermit, SimulatedRaftNetwork, SimulatedRpcFuture, TrafficStats,
-    force_single_voter, simulate_clock, voters_at,
+    CommandResultHandle, DurableStateMachine, GroupId, GroupProgress, HostedGroupHandle,
+    InitialVoters, InjectedFaults, LogKeyspace, LogRows, LoggedCommand, MultiRaftHost,
+    RaftHostConfig, ReadPermit, SimulatedLogDisk, SimulatedRaftNetwork, SimulatedRowChange,
+    SimulatedRpcFuture, TrafficStats, force_single_voter, simulate_clock, voters_at,
 };
+pub use memory_state_machine::InMemoryStateMachine;
 pub use offline::{bootstrap_group, replay_group};
-pub use state_machine::StateMachine;
-pub use types::{ON_ITS_WAY, Voter, VoterId, voter_id};
+pub use single_group::{GroupError, LeadershipStatus, RaftVoterConfig, SingleGroupVoter};
+pub use single_group_types::{ON_ITS_WAY, VoterContact, VoterId, voter_id};

@@ -11,16 +11,18 @@ use openraft::{LeaderId, Membership, RaftLogReader};
 
 use quorate_cipher::Cipher;
 
-use crate::group::GroupError;
-use crate::log::LogStore;
-use crate::state_machine::{StateMachine, StateMachineAdapter};
-use crate::types::{LogId, SnapshotMeta, StoredMembership, Vote, Voter, VoterId};
+use crate::memory_state_machine::{InMemoryMachineAdapter, InMemoryStateMachine};
+use crate::single_group::GroupError;
+use crate::single_group_log::SingleGroupLogStore;
+use crate::single_group_types::{
+    LogId, SnapshotMeta, StoredMembership, Vote, VoterContact, VoterId,
+};
 
 pub(crate) fn unavailable(e: impl std::fmt::Display) -> GroupError {
     GroupError::Unavailable(e.to_string())
 }
 
-pub(crate) fn membership_of(voters: &[Voter]) -> Membership<VoterId, Voter> {
+pub(crate) fn membership_of(voters: &[VoterContact]) -> Membership<VoterId, VoterContact> {
     let nodes: BTreeMap<_, _> = voters.iter().map(|v| (v.id(), v.clone())).collect();
     Membership::new(vec![nodes.keys().copied().collect()], nodes)
 }
@@ -32,10 +34,10 @@ pub(crate) fn membership_of(voters: &[Voter]) -> Membership<VoterId, Voter> {
 pub async fn replay_group(
     folder: &Path,
     cipher: &Cipher,
-    machine: Arc<dyn StateMachine>,
+    machine: Arc<dyn InMemoryStateMachine>,
 ) -> Result<(), GroupError> {
-    let mut store = LogStore::open(0, folder, cipher).map_err(unavailable)?;
-    let mut applied = StateMachineAdapter::open(machine, store.clone()).map_err(unavailable)?;
+    let mut store = SingleGroupLogStore::open(0, folder, cipher).map_err(unavailable)?;
+    let mut applied = InMemoryMachineAdapter::open(machine, store.clone()).map_err(unavailable)?;
     let (last, _) = applied.applied_state().await.map_err(unavailable)?;
     let entries = store
         .try_get_log_entries(last.map_or(0, |id| id.index + 1)..)
@@ -57,11 +59,11 @@ pub async fn replay_group(
 pub async fn bootstrap_group(
     folder: &Path,
     cipher: &Cipher,
-    voters: &[Voter],
+    voters: &[VoterContact],
     index: u64,
     snapshot: &[u8],
 ) -> Result<(), GroupError> {
-    let mut store = LogStore::open(0, folder, cipher).map_err(unavailable)?;
+    let mut store = SingleGroupLogStore::open(0, folder, cipher).map_err(unavailable)?;
     let first = LogId::new(LeaderId::new(1, 0), index);
     let meta = SnapshotMeta {
         last_log_id: Some(first),

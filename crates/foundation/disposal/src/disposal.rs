@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::retired_copies::{CopyOwner, RetiredCopies, RetirementRecord, remove_tree};
+use crate::retired_copies::{CopyOwner, RetiredCopyStore, RetirementRecord, remove_tree};
 
 /// The name of the folder in which files are gathered before they are retired.
 const STAGING: &str = "retiring";
@@ -20,7 +20,7 @@ pub enum DisposalReason {
     /// Another copy takes this one's place. That judgement can be wrong, so the files are retired.
     Replaced {
         /// The node's retired copies.
-        retired: RetiredCopies,
+        retired: RetiredCopyStore,
         /// The resource that the files belong to.
         owner: CopyOwner,
         /// The name of the folder that the files came from, by which their key is found.
@@ -107,12 +107,12 @@ fn copy_into(file: &Path, folder: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    fn node_with_data() -> (tempfile::TempDir, PathBuf, RetiredCopies, DisposalReason) {
+    fn node_with_data() -> (tempfile::TempDir, PathBuf, RetiredCopyStore, DisposalReason) {
         let node = tempfile::tempdir().unwrap();
         let data = node.path().join("member/data");
         fs::create_dir_all(&data).unwrap();
         fs::write(data.join("log"), "commits").unwrap();
-        let retired = RetiredCopies::of_node(node.path());
+        let retired = RetiredCopyStore::of_node(node.path());
         let replaced = DisposalReason::Replaced {
             retired: retired.clone(),
             owner: CopyOwner::Instance(String::from("db-X")),

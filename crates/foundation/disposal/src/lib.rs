@@ -7,4 +7,4 @@ mod disposal;
 mod retired_copies;
 
 pub use disposal::DisposalReason;
-pub use retired_copies::{CopyOwner, DeletionEvidence, RetiredCopies, RetiredCopy};
+pub use retired_copies::{CopyOwner, PurgeJustification, RetiredCopy, RetiredCopyStore};

@@ -56,7 +56,7 @@ pub struct RetiredCopy {
 
 /// The reason why a retired copy may go for good, once its day is over. A status in the catalog is none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DeletionEvidence {
+pub enum PurgeJustification {
     /// The catalog's quorum no longer has its resource.
     ResourceGone,
     /// Another copy serves, and a scrub that began at this time has read it whole and found it intact.
@@ -93,23 +93,23 @@ impl RetirementRecord {
 
 /// The retired copies of one node. All its methods block, and return the file system's errors.
 #[derive(Debug, Clone)]
-pub struct RetiredCopies {
+pub struct RetiredCopyStore {
     folder: PathBuf,
 }
 
-impl RetiredCopies {
+impl RetiredCopyStore {
     /// The retired copies in a node's folder. Does no I/O.
     #[must_use]
-    pub fn of_node(node: &Path) -> RetiredCopies {
-        RetiredCopies {
+    pub fn of_node(node: &Path) -> RetiredCopyStore {
+        RetiredCopyStore {
             folder: node.join("retired"),
         }
     }
 
     /// The retired copies of the node that keeps one service's members in this folder.
     #[must_use]
-    pub fn beside(members: &Path) -> RetiredCopies {
-        RetiredCopies::of_node(members.parent().unwrap_or(members))
+    pub fn beside(members: &Path) -> RetiredCopyStore {
+        RetiredCopyStore::of_node(members.parent().unwrap_or(members))
     }
 
     pub(crate) fn retire(&self, folder: &Path, note: &RetirementRecord) -> io::Result<()> {
@@ -219,10 +219,10 @@ impl RetiredCopies {
     pub fn expire(
         &self,
         copy: &RetiredCopy,
-        evidence: DeletionEvidence,
+        evidence: PurgeJustification,
         now: UnixMillis,
     ) -> io::Result<()> {
-        let is_stale = matches!(evidence, DeletionEvidence::SuccessorRead(at) if at < copy.at);
+        let is_stale = matches!(evidence, PurgeJustification::SuccessorRead(at) if at < copy.at);
         if copy.is_due(now) && !is_stale {
             tracing::info!(owner = ?copy.owner, ?evidence, "a retired copy is removed");
             self.forget(copy)?;
@@ -278,7 +278,7 @@ impl RetiredCopies {
         Ok(())
     }
 
-    /// The copies that gave way early. Report each, and then [`RetiredCopies::forget`] it.
+    /// The copies that gave way early. Report each, and then [`RetiredCopyStore::forget`] it.
     pub fn evicted_early(&self) -> io::Result<Vec<RetiredCopy>> {
         self.with_part(GAVE_WAY)
     }
@@ -331,9 +331,9 @@ mod tests {
         CopyOwner::Instance(id.to_owned())
     }
 
-    fn node_with(ids: &[&str]) -> (tempfile::TempDir, RetiredCopies) {
+    fn node_with(ids: &[&str]) -> (tempfile::TempDir, RetiredCopyStore) {
         let node = tempfile::tempdir().unwrap();
-        let retired = RetiredCopies::of_node(node.path());
+        let retired = RetiredCopyStore::of_node(node.path());
         for id in ids {
             let data = node.path().join("data");
             fs::create_dir(&data).unwrap();
@@ -365,7 +365,7 @@ mod tests {
                 retired
                     .expire(
                         &copy,
-                        DeletionEvidence::SuccessorRead(UnixMillis(read_at)),
+                        PurgeJustification::SuccessorRead(UnixMillis(read_at)),
                         UnixMillis(now),
                     )
                     .unwrap();

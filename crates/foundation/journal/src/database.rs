@@ -20,12 +20,12 @@ const WORKERS: usize = 4;
 /// Use [`Database::sync`] instead of fjall's `persist` and of batches with a durability: those may succeed after a
 /// background sync of fjall has failed, see `syncs`.
 #[derive(Clone)]
-pub struct Database {
+pub struct SyncedDatabase {
     db: Arc<fjall::Database>,
     syncs: Arc<JournalSyncer>,
 }
 
-impl Database {
+impl SyncedDatabase {
     /// Opens the database in `folder`, which is made when it is not there. A torn end of its journal is cut off.
     ///
     /// # Errors
@@ -33,7 +33,7 @@ impl Database {
     pub fn open(
         folder: &Path,
         configure: impl FnOnce(DatabaseBuilder<fjall::Database>) -> DatabaseBuilder<fjall::Database>,
-    ) -> fjall::Result<Database> {
+    ) -> fjall::Result<SyncedDatabase> {
         let opened = inspect(folder).and_then(|()| {
             let builder = configure(fjall::Database::builder(folder).worker_threads(WORKERS));
             // Catch panics: fjall uses assertions to validate some of its files.
@@ -53,7 +53,7 @@ impl Database {
         let db = Arc::new(opened?);
         let syncs = Arc::new(JournalSyncer::open(folder, &db)?);
         crate::scrub::register(folder, &db);
-        Ok(Database { db, syncs })
+        Ok(SyncedDatabase { db, syncs })
     }
 
     /// Makes everything durable that was committed before the call. Blocks.
@@ -65,7 +65,7 @@ impl Database {
     }
 }
 
-impl Deref for Database {
+impl Deref for SyncedDatabase {
     type Target = fjall::Database;
 
     fn deref(&self) -> &fjall::Database {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use fjall::{Keyspace, KeyspaceCreateOptions};
 
-use crate::database::{Database, free_bytes};
+use crate::database::{SyncedDatabase, free_bytes};
 
 /// The size at which fjall rotates its journal.
 const JOURNAL_BYTES: usize = 64 << 20;
@@ -16,7 +16,7 @@ static NO_ROW: [u8; 32 << 10] = [u8::MAX; _];
 const RELEASED_WITHIN: Duration = Duration::from_secs(600);
 const FLUSH_EVERY: Duration = Duration::from_millis(200);
 
-impl Database {
+impl SyncedDatabase {
     /// Rewrites the files of the database in `folder`, and returns once the old ones are gone. Reads and writes go on meanwhile.
     ///
     /// # Errors

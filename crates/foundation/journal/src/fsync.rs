@@ -18,9 +18,9 @@ use crate::batches::complete_batches;
 use crate::damage::note_damage;
 use crate::redirty_pages::rewrite;
 use crate::startup_check::{journal, journals};
-use crate::sync_mark::SyncMark;
-use crate::synced_extent::SyncedExtent;
-use crate::tail::JournalTail;
+use crate::sync_mark::SyncMarkFile;
+use crate::synced_extent::SyncedExtentRecord;
+use crate::truncation_check::SyncedTailBytes;
 use crate::unflushed_journals::UnflushedRowTracker;
 
 /// Open handles to those journals of one database that may still need an fsync.
@@ -32,12 +32,12 @@ pub(crate) struct JournalSyncer {
 
 struct JournalSyncerState {
     open: BTreeMap<u64, File>,
-    mark: SyncMark,
+    mark: SyncMarkFile,
     extent: File,
     /// The number of keyspaces that `extent` has durably.
     durable_keyspaces: Option<u64>,
     witnesses: UnflushedRowTracker,
-    tail: Option<JournalTail>,
+    tail: Option<SyncedTailBytes>,
     has_failed: bool,
 }
 
@@ -49,7 +49,7 @@ impl JournalSyncer {
         for number in journals(folder)? {
             open.insert(number, File::open(journal(folder, number))?);
         }
-        let mark = SyncMark::open(folder)?;
+        let mark = SyncMarkFile::open(folder)?;
         // Reset the recorded sequence number of the last sync, since new batches may be numbered below it. fjall also spends
         // sequence numbers on SSTables, and forgets those at a restart.
         mark.write(next)?;
@@ -57,7 +57,7 @@ impl JournalSyncer {
         let mut state = JournalSyncerState {
             open,
             mark,
-            extent: SyncedExtent::reset(folder)?,
+            extent: SyncedExtentRecord::reset(folder)?,
             durable_keyspaces: None,
             witnesses: UnflushedRowTracker::default(),
             tail: None,
@@ -114,12 +114,12 @@ impl JournalSyncerState {
 
     /// Notes damage if the journal has lost its end since the last sync. The rows are still in memory, so the database goes on until
     /// its next scrub or start.
-    fn follow_tail(&mut self, extent: &SyncedExtent, folder: &Path) -> io::Result<()> {
+    fn follow_tail(&mut self, extent: &SyncedExtentRecord, folder: &Path) -> io::Result<()> {
         let Some(newest) = self.open.get(&extent.journal) else {
             return Ok(());
         };
         // Read first: a cut between the two reads must not be in the next tail unseen.
-        let next = JournalTail::read(extent.journal, newest, extent.journal_bytes)?;
+        let next = SyncedTailBytes::read(extent.journal, newest, extent.journal_bytes)?;
         if let Some(tail) = &self.tail
             && let Some(file) = self.open.get(&tail.journal)
             && !tail.is_still_in(file)?
@@ -134,7 +134,7 @@ impl JournalSyncerState {
         Ok(())
     }
 
-    fn record(&mut self, extent: &SyncedExtent) -> io::Result<()> {
+    fn record(&mut self, extent: &SyncedExtentRecord) -> io::Result<()> {
         extent.write(&self.extent)?;
         if self.durable_keyspaces != Some(extent.keyspaces) {
             self.extent.sync_data()?;
@@ -144,8 +144,12 @@ impl JournalSyncerState {
     }
 
     /// Fsyncs the open journals. Returns the journal length and keyspace count from just before, which are therefore durable.
-    fn sync_journals(&self, db: &fjall::Database, synced_below: u64) -> io::Result<SyncedExtent> {
-        let mut extent = SyncedExtent {
+    fn sync_journals(
+        &self,
+        db: &fjall::Database,
+        synced_below: u64,
+    ) -> io::Result<SyncedExtentRecord> {
+        let mut extent = SyncedExtentRecord {
             synced_below,
             journal: 0,
             journal_bytes: 0,

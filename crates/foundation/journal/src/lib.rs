@@ -3,7 +3,7 @@
 //! Owns when a database counts as synced, and what becomes of a journal that a power cut tore. Must not know what rows mean.
 //!
 //! Invariants
-//! - [`Database::sync`] succeeds only when everything that was committed before is on disk. After one that failed none succeeds.
+//! - [`SyncedDatabase::sync`] succeeds only when everything that was committed before is on disk. After one that failed none succeeds.
 //! - A torn end that was never synced is cut off when the database is opened. A journal that is damaged below is refused.
 //! - A database with a missing or truncated file is refused. [`damage_in`] tells damage from other failures.
 
@@ -13,15 +13,15 @@ mod database;
 pub mod encrypted;
 mod erase;
 mod fsync;
-mod manifests;
+mod manifest_check;
 mod redirty_pages;
 mod scrub;
 mod startup_check;
 mod sync_mark;
 mod synced_extent;
-mod tail;
+mod truncation_check;
 mod unflushed_journals;
 
 pub use damage::{damage_in, note_damage};
-pub use database::{Database, free_bytes};
+pub use database::{SyncedDatabase, free_bytes};
 pub use scrub::scrub;

@@ -16,7 +16,7 @@ use crate::batches::{BUFFER_BYTES, complete_batches, first_batch_in};
 use crate::damage::damaged;
 use crate::redirty_pages::rewrite;
 use crate::sync_mark::synced_below;
-use crate::synced_extent::{SyncedExtent, check_extent};
+use crate::synced_extent::{SyncedExtentRecord, check_extent};
 
 const SUFFIX: &str = ".jnl";
 /// The file that fjall writes last when it makes a database.
@@ -72,7 +72,7 @@ pub(crate) fn inspect(folder: &Path) -> fjall::Result<()> {
         return Err(damaged(format!("{} has lost its journals", folder.display())).into());
     }
     check_extent(folder)?;
-    SyncedExtent::reset(folder)?;
+    SyncedExtentRecord::reset(folder)?;
     let synced = synced_below(folder)?;
     let mut last = None;
     for (index, number) in journals.iter().enumerate() {
@@ -122,7 +122,7 @@ fn inspect_journal(
     last: Option<u64>,
     synced: Option<u64>,
 ) -> io::Result<Option<u64>> {
-    let JournalEnd {
+    let JournalEndScan {
         last,
         unsynced,
         torn_bytes,
@@ -138,7 +138,7 @@ fn inspect_journal(
     Ok(last)
 }
 
-struct JournalEnd {
+struct JournalEndScan {
     /// The sequence number of the journal's last complete batch.
     last: Option<u64>,
     /// The byte range of the journal's complete batches that were never synced.
@@ -153,7 +153,7 @@ fn read_journal(
     may_be_torn: bool,
     mut last: Option<u64>,
     synced: Option<u64>,
-) -> io::Result<JournalEnd> {
+) -> io::Result<JournalEndScan> {
     let mut file = File::open(path)?;
     let mut unsynced = None;
     let mut previous = None;
@@ -180,7 +180,7 @@ fn read_journal(
             "the journal {path} is damaged at byte {at}, in a part that was already synced"
         )));
     }
-    Ok(JournalEnd {
+    Ok(JournalEndScan {
         last,
         unsynced: unsynced.unwrap_or(end)..end,
         torn_bytes: rest.len(),

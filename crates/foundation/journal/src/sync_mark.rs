@@ -19,13 +19,13 @@ const VERSION: u32 = 1;
 const SUMMED_BYTES: usize = 16;
 const BYTES: usize = SUMMED_BYTES + 8;
 
-pub(crate) struct SyncMark(File);
+pub(crate) struct SyncMarkFile(File);
 
-impl SyncMark {
-    pub(crate) fn open(folder: &Path) -> io::Result<SyncMark> {
+impl SyncMarkFile {
+    pub(crate) fn open(folder: &Path) -> io::Result<SyncMarkFile> {
         let mut options = File::options();
         let options = options.read(true).write(true).create(true).truncate(false);
-        Ok(SyncMark(options.open(folder.join(NAME))?))
+        Ok(SyncMarkFile(options.open(folder.join(NAME))?))
     }
 
     /// Notes that all batches with a lower number are on disk.
@@ -70,7 +70,7 @@ mod tests {
     fn a_mark_is_read_back_and_a_damaged_one_says_nothing() {
         let folder = tempfile::tempdir().unwrap();
         assert_eq!(synced_below(folder.path()).unwrap(), None);
-        let mark = SyncMark::open(folder.path()).unwrap();
+        let mark = SyncMarkFile::open(folder.path()).unwrap();
         assert_eq!(synced_below(folder.path()).unwrap(), None);
         for below in [7, u64::MAX, 8] {
             mark.write(below).unwrap();

@@ -16,14 +16,14 @@ use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::damage::damaged;
-use crate::manifests::{CURRENT, check_manifest};
+use crate::manifest_check::{CURRENT, check_manifest};
 use crate::startup_check::{journal, journals};
 use crate::unflushed_journals::UnflushedJournal;
 
 const NAME: &str = "extent";
 const MAGIC: [u8; 8] = *b"QEXTENT1";
 
-pub(crate) struct SyncedExtent {
+pub(crate) struct SyncedExtentRecord {
     pub(crate) synced_below: u64,
     pub(crate) journal: u64,
     pub(crate) journal_bytes: u64,
@@ -33,7 +33,7 @@ pub(crate) struct SyncedExtent {
     pub(crate) needed: Option<UnflushedJournal>,
 }
 
-impl SyncedExtent {
+impl SyncedExtentRecord {
     /// Durably empties the file that records the journal's synced length. That length becomes invalid when opening the database
     /// truncates the journal.
     pub(crate) fn reset(folder: &Path) -> io::Result<File> {
@@ -42,8 +42,8 @@ impl SyncedExtent {
         Ok(file)
     }
 
-    fn read(folder: &Path) -> io::Result<Option<SyncedExtent>> {
-        Ok(read_if_there(&folder.join(NAME))?.and_then(|bytes| SyncedExtent::decode(&bytes)))
+    fn read(folder: &Path) -> io::Result<Option<SyncedExtentRecord>> {
+        Ok(read_if_there(&folder.join(NAME))?.and_then(|bytes| SyncedExtentRecord::decode(&bytes)))
     }
 
     pub(crate) fn write(&self, file: &File) -> io::Result<()> {
@@ -71,14 +71,14 @@ impl SyncedExtent {
         bytes
     }
 
-    fn decode(bytes: &[u8]) -> Option<SyncedExtent> {
+    fn decode(bytes: &[u8]) -> Option<SyncedExtentRecord> {
         let number = |at: usize| Some(u64::from_le_bytes(*bytes.get(8 * at..)?.first_chunk()?));
         let needed = UnflushedJournal {
             journal: number(5)?,
             keyspace: number(6)?,
             version: number(7)?,
         };
-        let extent = SyncedExtent {
+        let extent = SyncedExtentRecord {
             synced_below: number(1)?,
             journal: number(2)?,
             journal_bytes: number(3)?,
@@ -92,7 +92,7 @@ impl SyncedExtent {
 /// Checks that a closed database has lost no journal data or keyspace since its last recorded sync.
 pub(crate) fn check_extent(folder: &Path) -> io::Result<()> {
     let keyspaces = complete_keyspaces(folder)?;
-    let Some(extent) = SyncedExtent::read(folder)? else {
+    let Some(extent) = SyncedExtentRecord::read(folder)? else {
         return Ok(());
     };
     // The folder must have one keyspace more than recorded: fjall's internal one, which holds the others' names.
@@ -118,7 +118,7 @@ pub(crate) fn check_extent(folder: &Path) -> io::Result<()> {
 
 /// Checks that the journal of an open database is as long as at its last sync.
 pub(crate) fn check_length(folder: &Path) -> io::Result<()> {
-    let Some(extent) = SyncedExtent::read(folder)? else {
+    let Some(extent) = SyncedExtentRecord::read(folder)? else {
         return Ok(());
     };
     let path = journal(folder, extent.journal);

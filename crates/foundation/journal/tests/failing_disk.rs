@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use fjall::KeyspaceCreateOptions;
-use quorate_journal::Database;
+use quorate_journal::SyncedDatabase;
 
 /// The number of attempts. The test needs the disk failure to coincide with a waiting fsync.
 const TRIES: u32 = 12;
@@ -74,9 +74,9 @@ impl Drop for FailingLoopDevice {
 fn lies(
     disk: &FailingLoopDevice,
     folder: &Path,
-    sync: impl Fn(&Database) -> fjall::Result<()> + Sync,
+    sync: impl Fn(&SyncedDatabase) -> fjall::Result<()> + Sync,
 ) -> bool {
-    let db = Database::open(folder, |builder| builder).unwrap();
+    let db = SyncedDatabase::open(folder, |builder| builder).unwrap();
     let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
     let rows = db.keyspace("rows", options).unwrap();
     sync(&db).unwrap();
@@ -108,7 +108,7 @@ fn no_sync_succeeds_once_the_disk_has_lost_what_was_written() {
     };
     for number in 0..TRIES {
         let folder = disk.folder().join(number.to_string());
-        assert!(!lies(&disk, &folder, Database::sync), "try {number}");
+        assert!(!lies(&disk, &folder, SyncedDatabase::sync), "try {number}");
         std::fs::remove_dir_all(&folder).unwrap();
     }
 }

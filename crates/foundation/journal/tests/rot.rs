@@ -13,15 +13,15 @@ use std::process::Command;
 use fjall::KeyspaceCreateOptions;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use quorate_journal::{Database, damage_in, scrub};
+use quorate_journal::{SyncedDatabase, damage_in, scrub};
 
 type ExpectedRows = BTreeMap<Vec<u8>, Vec<u8>>;
 
-fn open(folder: &Path) -> fjall::Result<Database> {
-    Database::open(folder, |builder| builder)
+fn open(folder: &Path) -> fjall::Result<SyncedDatabase> {
+    SyncedDatabase::open(folder, |builder| builder)
 }
 
-fn rows(db: &Database) -> fjall::Result<ExpectedRows> {
+fn rows(db: &SyncedDatabase) -> fjall::Result<ExpectedRows> {
     let keyspace = db.keyspace("rows", KeyspaceCreateOptions::default)?;
     let pairs = keyspace.iter().map(|row| row.into_inner());
     pairs

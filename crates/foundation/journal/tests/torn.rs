@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use fjall::{Keyspace, KeyspaceCreateOptions};
-use quorate_journal::Database;
+use quorate_journal::SyncedDatabase;
 
 const VALUE_BYTES: usize = 3_000;
 
@@ -16,8 +16,8 @@ fn value(number: u8) -> Vec<u8> {
     vec![b'a' + number; VALUE_BYTES]
 }
 
-fn open(folder: &Path) -> fjall::Result<(Database, Keyspace)> {
-    let db = Database::open(folder, |builder| builder)?;
+fn open(folder: &Path) -> fjall::Result<(SyncedDatabase, Keyspace)> {
+    let db = SyncedDatabase::open(folder, |builder| builder)?;
     let rows = db.keyspace("rows", KeyspaceCreateOptions::default)?;
     Ok((db, rows))
 }

@@ -7,7 +7,7 @@ mod recorder;
 mod series;
 mod summary;
 
-pub use metric::{Metric, MetricSubject};
+pub use metric::{MetricIdentity, MetricSubject};
 pub use recorder::MetricRecorder;
-pub use series::{DataPointKey, MetricBatch, Series};
+pub use series::{DataPointKey, MetricBatch, MetricDataPoints};
 pub use summary::SampleSummary;

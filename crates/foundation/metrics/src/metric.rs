@@ -16,7 +16,7 @@ pub struct MetricSubject {
 
 /// A CloudWatch metric: its namespace, dimensions and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Metric {
+pub struct MetricIdentity {
     /// The namespace and dimensions that the metric belongs to.
     pub of: MetricSubject,
     /// The metric's name, as in `CPUUtilization`.
@@ -43,8 +43,8 @@ impl MetricSubject {
 
     /// Builds the CloudWatch metric with this name, in this subject's namespace and with its dimensions.
     #[must_use]
-    pub fn metric(&self, name: &str) -> Metric {
-        Metric {
+    pub fn metric(&self, name: &str) -> MetricIdentity {
+        MetricIdentity {
             of: self.clone(),
             name: name.to_owned(),
         }

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 
-use crate::{DataPointKey, Metric, MetricBatch, MetricSubject, SampleSummary, Series};
+use crate::{
+    DataPointKey, MetricBatch, MetricDataPoints, MetricIdentity, MetricSubject, SampleSummary,
+};
 
 /// Maximum buffered data points. Beyond it, as when the metrics store is unreachable, further samples are dropped.
 const SLOTS_MAX: usize = 100_000;
@@ -26,7 +28,7 @@ struct MetricRecorderState {
     /// The id under which this process stores its data points. It changes whenever a point is evicted from memory, so that late
     /// samples do not overwrite the stored point.
     writer: u32,
-    slots: BTreeMap<(Metric, u64), OpenDataPoint>,
+    slots: BTreeMap<(MetricIdentity, u64), OpenDataPoint>,
 }
 
 struct OpenDataPoint {
@@ -104,7 +106,7 @@ impl MetricRecorder {
     /// Adds samples to the period that starts at `at_s`. False if the recorder is full.
     pub fn add(
         &self,
-        metric: Metric,
+        metric: MetricIdentity,
         unit: &'static str,
         at_s: u64,
         samples: &SampleSummary,
@@ -113,7 +115,13 @@ impl MetricRecorder {
     }
 
     /// Sets a value that several processes may report for the same period. Their reports count as one sample.
-    pub fn set(&self, metric: Metric, unit: &'static str, at_s: u64, samples: SampleSummary) {
+    pub fn set(
+        &self,
+        metric: MetricIdentity,
+        unit: &'static str,
+        at_s: u64,
+        samples: SampleSummary,
+    ) {
         self.change((metric, at_s), unit, |open| {
             (open.writer, open.summary) = (ANY_WRITER, samples)
         });
@@ -121,7 +129,7 @@ impl MetricRecorder {
 
     fn change(
         &self,
-        key: (Metric, u64),
+        key: (MetricIdentity, u64),
         unit: &'static str,
         change: impl FnOnce(&mut OpenDataPoint),
     ) -> bool {
@@ -158,7 +166,7 @@ impl MetricRecorder {
         {
             batch.put(
                 metric.clone(),
-                Series::of(
+                MetricDataPoints::of(
                     open.unit,
                     DataPointKey {
                         at_s: *at_s,

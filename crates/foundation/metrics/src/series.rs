@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Metric, SampleSummary};
+use crate::{MetricIdentity, SampleSummary};
 
 /// Identifies a metric's data point by its period, and by the process that recorded its samples.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub struct DataPointKey {
 
 /// The points of one metric.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Series {
+pub struct MetricDataPoints {
     /// The CloudWatch unit, as in `Percent`.
     pub unit: String,
     /// The data points, oldest first.
@@ -29,13 +29,13 @@ pub struct Series {
 
 /// The points of some metrics.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct MetricBatch(pub BTreeMap<Metric, Series>);
+pub struct MetricBatch(pub BTreeMap<MetricIdentity, MetricDataPoints>);
 
-impl Series {
+impl MetricDataPoints {
     /// A series of one point.
     #[must_use]
-    pub fn of(unit: &str, slot: DataPointKey, summary: SampleSummary) -> Series {
-        Series {
+    pub fn of(unit: &str, slot: DataPointKey, summary: SampleSummary) -> MetricDataPoints {
+        MetricDataPoints {
             unit: unit.to_owned(),
             points: [(slot, summary)].into(),
         }
@@ -49,14 +49,14 @@ impl Series {
 
     /// A copy of the series with only the data points of its newest period.
     #[must_use]
-    pub fn newest(&self) -> Series {
+    pub fn newest(&self) -> MetricDataPoints {
         let points = self.points.range(
             DataPointKey {
                 at_s: self.newest_s(),
                 writer: 0,
             }..,
         );
-        Series {
+        MetricDataPoints {
             unit: self.unit.clone(),
             points: points
                 .map(|(slot, summary)| (*slot, summary.clone()))
@@ -65,7 +65,7 @@ impl Series {
     }
 
     /// Merges another replica's copy of this series. The unit of the newest point wins.
-    pub fn merge(&mut self, other: Series) {
+    pub fn merge(&mut self, other: MetricDataPoints) {
         if (other.newest_s(), &other.unit) > (self.newest_s(), &self.unit) {
             self.unit = other.unit;
         }
@@ -80,7 +80,7 @@ impl Series {
 
 impl MetricBatch {
     /// Merges a copy of one series.
-    pub fn put(&mut self, metric: Metric, series: Series) {
+    pub fn put(&mut self, metric: MetricIdentity, series: MetricDataPoints) {
         self.0.entry(metric).or_default().merge(series);
     }
 

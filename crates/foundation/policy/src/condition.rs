@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use crate::context::{EvaluationContext, ParsedConditionKey};
 use crate::document::MalformedPolicy;
 use crate::pattern::{WildcardPattern, glob, glob_arn};
-use crate::required_permission::UnknownContext;
+use crate::required_permission::UnknownContextParts;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SetQualifier {
@@ -78,7 +78,7 @@ impl Condition {
     /// Evaluates the condition. If a value is unknown it fails safe: the condition holds in a Deny, and not in an Allow.
     pub(crate) fn holds(&self, facts: &EvaluationContext<'_>, denies: bool) -> bool {
         if self.key.is_unknown_in(facts.need)
-            || (facts.need.unknown >= UnknownContext::Keys
+            || (facts.need.unknown >= UnknownContextParts::Keys
                 && self.keys().any(ParsedConditionKey::is_of_request))
         {
             return denies;

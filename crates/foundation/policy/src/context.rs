@@ -4,9 +4,9 @@ use std::borrow::Cow;
 
 use crate::condition_keys::OF_SERVICES;
 use crate::document::MalformedPolicy;
-use crate::missing_keys::MISSING;
-use crate::permissions::{CallerPermissions, GlobalConditionContext, Principal};
-use crate::required_permission::{ContextDepth, RequiredPermission, UnknownContext};
+use crate::evaluation_inputs::{CallerPermissions, GlobalConditionContext, Principal};
+use crate::required_permission::{RequiredContextLevel, RequiredPermission, UnknownContextParts};
+use crate::valueless_keys::MISSING;
 
 /// The source of an IAM condition key's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -125,27 +125,27 @@ impl ParsedConditionKey {
         self.source == ConditionKeySource::Request
     }
 
-    pub(crate) fn depth(&self) -> ContextDepth {
+    pub(crate) fn depth(&self) -> RequiredContextLevel {
         if !self.is_of_request() {
-            ContextDepth::Resources
+            RequiredContextLevel::Resources
         } else if self
             .name
             .eq_ignore_ascii_case(crate::condition_keys::dynamodb::LeadingKeys.0)
         {
-            ContextDepth::LeadingKeys
+            RequiredContextLevel::LeadingKeys
         } else {
-            ContextDepth::Keys
+            RequiredContextLevel::Keys
         }
     }
 
     pub(crate) fn is_unknown_in(&self, need: &RequiredPermission) -> bool {
         self.is_of_request()
             && match need.unknown {
-                UnknownContext::Nothing => false,
-                UnknownContext::ServiceKeys => {
+                UnknownContextParts::Nothing => false,
+                UnknownContextParts::ServiceKeys => {
                     self.name.split(':').next() == need.action.split(':').next()
                 }
-                UnknownContext::Keys | UnknownContext::Resource => true,
+                UnknownContextParts::Keys | UnknownContextParts::Resource => true,
             }
     }
 }

@@ -19,7 +19,7 @@ pub enum DenyingPolicyKind {
 
 /// Why a required permission is denied.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Denial {
+pub struct PermissionDenial {
     pub(crate) caller: String,
     pub(crate) action: String,
     pub(crate) resource: String,
@@ -29,9 +29,9 @@ pub struct Denial {
     pub statement: Option<String>,
 }
 
-impl fmt::Display for Denial {
+impl fmt::Display for PermissionDenial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Denial {
+        let PermissionDenial {
             caller,
             action,
             resource,
@@ -55,4 +55,4 @@ impl fmt::Display for Denial {
     }
 }
 
-impl std::error::Error for Denial {}
+impl std::error::Error for PermissionDenial {}

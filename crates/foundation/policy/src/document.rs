@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use crate::condition::Condition;
 use crate::context::ParsedConditionKey;
 use crate::pattern::{WildcardPattern, wildcards};
-use crate::required_permission::ContextDepth;
+use crate::required_permission::RequiredContextLevel;
 use crate::strict_json;
 
 /// IAM's bound on any document, white space included. Services have lower ones.
@@ -53,7 +53,7 @@ pub struct Policy {
     text: String,
     pub(crate) kind: PolicyDocumentKind,
     pub(crate) statements: Vec<Statement>,
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 }
 
 /// An element such as `Action`, or its `Not` form.
@@ -143,14 +143,14 @@ impl Policy {
                 text: text.to_owned(),
                 kind,
                 statements: vec![statement],
-                depth: ContextDepth::Resources,
+                depth: RequiredContextLevel::Resources,
             }
         })
     }
 
     /// How much request context, such as condition keys, evaluating this policy needs.
     #[must_use]
-    pub fn depth(&self) -> ContextDepth {
+    pub fn depth(&self) -> RequiredContextLevel {
         self.depth
     }
 

@@ -2,11 +2,13 @@
 
 use crate::allowed_resources::AllowedResources;
 use crate::context::EvaluationContext;
-use crate::denial::{Denial, DenyingPolicyKind};
+use crate::denial::{DenyingPolicyKind, PermissionDenial};
 use crate::document::{NegatableElement, Policy, PolicyDocumentKind, Statement};
+use crate::evaluation_inputs::{CallerPermissions, GlobalConditionContext, NamedPolicy, Principal};
 use crate::pattern::{WildcardPattern, glob, overlaps, wildcards};
-use crate::permissions::{CallerPermissions, GlobalConditionContext, NamedPolicy, Principal};
-use crate::required_permission::{AllowRequirement, RequiredPermission, UnknownContext};
+use crate::required_permission::{
+    ExplicitAllowRequirement, RequiredPermission, UnknownContextParts,
+};
 
 /// Actions that need no permission. At AWS no policy can deny them.
 const FREE: [&str; 2] = ["sts:GetCallerIdentity", "sts:GetSessionToken"];
@@ -32,13 +34,14 @@ impl CallerPermissions {
         &self,
         need: &RequiredPermission,
         circumstances: &GlobalConditionContext<'_>,
-    ) -> Result<(), Denial> {
+    ) -> Result<(), PermissionDenial> {
         if self.is_root()
-            || (need.unknown != UnknownContext::Resource && FREE.contains(&need.action.as_str()))
+            || (need.unknown != UnknownContextParts::Resource
+                && FREE.contains(&need.action.as_str()))
         {
             return Ok(());
         }
-        let trial = PermissionEvaluation::new(self, need, circumstances);
+        let trial = PermissionEvaluator::new(self, need, circumstances);
         let by_identity = trial.allows(DenyingPolicyKind::Identity, &self.policies)?;
         let by_boundary = self.boundary.is_none()
             || trial.allows(DenyingPolicyKind::Boundary, self.boundary.as_slice())?;
@@ -58,7 +61,7 @@ impl CallerPermissions {
         }
         let lacking = match grant {
             PrincipalMatch::Caller => return Ok(()),
-            _ if need.demand != AllowRequirement::Allow => return Ok(()),
+            _ if need.demand != ExplicitAllowRequirement::Allow => return Ok(()),
             PrincipalMatch::None | PrincipalMatch::Account if !by_identity => {
                 DenyingPolicyKind::Identity
             }
@@ -77,14 +80,14 @@ impl CallerPermissions {
         &self,
         needs: &[RequiredPermission],
         circumstances: &GlobalConditionContext<'_>,
-    ) -> Result<(), Denial> {
+    ) -> Result<(), PermissionDenial> {
         let is_spared = |action: &str| {
-            let mut sufficient = needs
-                .iter()
-                .filter(|it| it.demand == AllowRequirement::Sufficient && it.action == action);
+            let mut sufficient = needs.iter().filter(|it| {
+                it.demand == ExplicitAllowRequirement::Sufficient && it.action == action
+            });
             sufficient.any(|it| {
                 self.evaluate(
-                    &it.clone().demanding(AllowRequirement::Allow),
+                    &it.clone().demanding(ExplicitAllowRequirement::Allow),
                     circumstances,
                 )
                 .is_ok()
@@ -137,7 +140,7 @@ impl CallerPermissions {
         need: &RequiredPermission,
         circumstances: &GlobalConditionContext<'_>,
     ) -> AllowedResources {
-        let trial = PermissionEvaluation::new(self, need, circumstances);
+        let trial = PermissionEvaluator::new(self, need, circumstances);
         let narrowing = [self.boundary.as_slice(), &self.session]
             .into_iter()
             .filter(|layer| !layer.is_empty());
@@ -171,19 +174,19 @@ impl CallerPermissions {
     }
 }
 
-struct PermissionEvaluation<'a> {
+struct PermissionEvaluator<'a> {
     /// The action, in lower case.
     action: String,
     facts: EvaluationContext<'a>,
 }
 
-impl<'a> PermissionEvaluation<'a> {
+impl<'a> PermissionEvaluator<'a> {
     fn new(
         permissions: &'a CallerPermissions,
         need: &'a RequiredPermission,
         circumstances: &'a GlobalConditionContext<'a>,
-    ) -> PermissionEvaluation<'a> {
-        PermissionEvaluation {
+    ) -> PermissionEvaluator<'a> {
+        PermissionEvaluator {
             action: need.action.to_ascii_lowercase(),
             facts: EvaluationContext {
                 permissions,
@@ -193,11 +196,11 @@ impl<'a> PermissionEvaluation<'a> {
         }
     }
 
-    fn denial(&self, layer: DenyingPolicyKind, statement: Option<String>) -> Denial {
+    fn denial(&self, layer: DenyingPolicyKind, statement: Option<String>) -> PermissionDenial {
         let EvaluationContext {
             permissions, need, ..
         } = self.facts;
-        Denial {
+        PermissionDenial {
             caller: permissions.arn.clone(),
             action: need.action.clone(),
             resource: need.resource.clone(),
@@ -206,7 +209,11 @@ impl<'a> PermissionEvaluation<'a> {
         }
     }
 
-    fn allows(&self, layer: DenyingPolicyKind, policies: &[NamedPolicy]) -> Result<bool, Denial> {
+    fn allows(
+        &self,
+        layer: DenyingPolicyKind,
+        policies: &[NamedPolicy],
+    ) -> Result<bool, PermissionDenial> {
         policies.iter().try_fold(false, |allows, (name, policy)| {
             Ok(self.grant(layer, name, policy)? != PrincipalMatch::None || allows)
         })
@@ -217,7 +224,7 @@ impl<'a> PermissionEvaluation<'a> {
         layer: DenyingPolicyKind,
         name: &str,
         policy: &Policy,
-    ) -> Result<PrincipalMatch, Denial> {
+    ) -> Result<PrincipalMatch, PermissionDenial> {
         let mut best = PrincipalMatch::None;
         for statement in policy
             .statements
@@ -274,7 +281,7 @@ impl<'a> PermissionEvaluation<'a> {
 
     fn has_resource(&self, listed: &NegatableElement<WildcardPattern>, denies: bool) -> bool {
         let need = self.facts.need;
-        if need.unknown == UnknownContext::Resource {
+        if need.unknown == UnknownContextParts::Resource {
             return denies
                 || (!listed.is_negated && listed.items.iter().any(WildcardPattern::is_everything));
         }

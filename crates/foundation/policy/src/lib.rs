@@ -10,19 +10,20 @@ mod context;
 mod denial;
 mod document;
 mod evaluate;
-mod missing_keys;
+mod evaluation_inputs;
 mod pattern;
-mod permissions;
 mod required_permission;
 mod strict_json;
 #[cfg(test)]
 mod tests;
+mod valueless_keys;
 
 pub use allowed_resources::AllowedResources;
-pub use denial::{Denial, DenyingPolicyKind};
+pub use denial::{DenyingPolicyKind, PermissionDenial};
 pub use document::{MalformedPolicy, Policy, PolicyDocumentKind};
+pub use evaluation_inputs::{CallerPermissions, GlobalConditionContext, NamedPolicy, Principal};
 pub use pattern::is_like;
-pub use permissions::{CallerPermissions, GlobalConditionContext, NamedPolicy, Principal};
 pub use required_permission::{
-    AllowRequirement, ContextDepth, OwnerLookup, RequiredPermission, RoleDelegation, ServiceRole,
+    ExplicitAllowRequirement, OwnerDataToFetch, RequiredContextLevel, RequiredPermission,
+    ServiceRole, ServiceRoleExemption,
 };

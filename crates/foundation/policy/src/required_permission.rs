@@ -10,7 +10,7 @@ use crate::document::{Policy, PolicyDocumentKind};
 
 /// The parts of a call's IAM request context whose values are unknown, because the service cannot supply them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum UnknownContext {
+pub(crate) enum UnknownContextParts {
     #[default]
     Nothing,
     /// The condition keys of the action's own service are unknown.
@@ -24,7 +24,7 @@ pub(crate) enum UnknownContext {
 /// Whether a permission needs an explicit Allow in the caller's policies. A Deny always refuses, and so does a key policy that
 /// omits the caller.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AllowRequirement {
+pub enum ExplicitAllowRequirement {
     /// An explicit Allow is required.
     #[default]
     Allow,
@@ -41,7 +41,7 @@ pub enum AllowRequirement {
 
 /// The data that must be fetched from the service and region that own a resource, before IAM can evaluate a permission on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OwnerLookup {
+pub enum OwnerDataToFetch {
     /// Fetch the resource's tags, resource policy and condition keys.
     Resource,
     /// Fetch the same as for `Resource`, and also the permissions needed on the KMS key that encrypts the resource's data.
@@ -50,7 +50,7 @@ pub enum OwnerLookup {
 
 /// How much request context a service must supply to evaluate some policies. It may always supply more.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ContextDepth {
+pub enum RequiredContextLevel {
     /// Evaluation needs only actions, resources, their resource policies, and the condition keys that those policies use.
     #[default]
     Resources,
@@ -73,7 +73,7 @@ pub struct ServiceRole {
 
 /// How a service's role can spare the caller a permission. Either way the role must exist, and trust the service.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RoleDelegation {
+pub enum ServiceRoleExemption {
     /// The role must have the permission.
     IfAllowed(ServiceRole),
     /// The service itself has the permission.
@@ -94,9 +94,9 @@ pub struct RequiredPermission {
     /// The resource's own policy.
     pub policy: Option<Arc<Policy>>,
     /// Whether the permission needs an explicit Allow.
-    pub demand: AllowRequirement,
+    pub demand: ExplicitAllowRequirement,
     /// The context, such as the resource's tags and policy, that must still be fetched before this permission is evaluated.
-    pub lookup: Option<OwnerLookup>,
+    pub lookup: Option<OwnerDataToFetch>,
     /// Whether `resource` is a prefix that ends in `*` and stands for many objects. The service then checks each object against a
     /// [`AllowedResources`](crate::AllowedResources).
     pub is_prefix: bool,
@@ -104,13 +104,13 @@ pub struct RequiredPermission {
     pub region: Option<String>,
     /// The role that uses this permission in place of the caller, as at AWS.
     #[serde(skip)]
-    pub delegation: Option<Arc<RoleDelegation>>,
+    pub delegation: Option<Arc<ServiceRoleExemption>>,
     /// A warning about the policy document that the call brings.
     #[serde(skip)]
     pub warning: Option<String>,
     /// The service that makes the call on the caller's behalf, if any: the value of `aws:CalledVia`.
     pub(crate) via: Option<String>,
-    pub(crate) unknown: UnknownContext,
+    pub(crate) unknown: UnknownContextParts,
 }
 
 impl RequiredPermission {
@@ -127,7 +127,7 @@ impl RequiredPermission {
     /// that could apply refuses it. `SERVICE:*` stands for an unknown action.
     pub fn anywhere(action: impl Into<String>) -> RequiredPermission {
         RequiredPermission {
-            unknown: UnknownContext::Resource,
+            unknown: UnknownContextParts::Resource,
             ..RequiredPermission::new(action, "*")
         }
     }
@@ -136,7 +136,7 @@ impl RequiredPermission {
     #[must_use]
     pub fn with_unknown_keys(self) -> RequiredPermission {
         RequiredPermission {
-            unknown: UnknownContext::Keys,
+            unknown: UnknownContextParts::Keys,
             ..self
         }
     }
@@ -145,7 +145,7 @@ impl RequiredPermission {
     #[must_use]
     pub fn with_unknown_service_keys(self) -> RequiredPermission {
         RequiredPermission {
-            unknown: UnknownContext::ServiceKeys,
+            unknown: UnknownContextParts::ServiceKeys,
             ..self
         }
     }
@@ -170,7 +170,7 @@ impl RequiredPermission {
 
     /// Lets a service's role spare the caller this permission.
     #[must_use]
-    pub fn delegated(self, delegation: Option<RoleDelegation>) -> RequiredPermission {
+    pub fn delegated(self, delegation: Option<ServiceRoleExemption>) -> RequiredPermission {
         RequiredPermission {
             delegation: delegation.map(Arc::new),
             ..self
@@ -179,14 +179,14 @@ impl RequiredPermission {
 
     /// Sets whether the permission needs an explicit Allow.
     #[must_use]
-    pub fn demanding(self, demand: AllowRequirement) -> RequiredPermission {
+    pub fn demanding(self, demand: ExplicitAllowRequirement) -> RequiredPermission {
         RequiredPermission { demand, ..self }
     }
 
     /// Marks this permission as needing a lookup before it is evaluated. The service that owns the resource then adds the
     /// resource's tags, policy and condition keys.
     #[must_use]
-    pub fn looked_up(self, lookup: OwnerLookup) -> RequiredPermission {
+    pub fn looked_up(self, lookup: OwnerDataToFetch) -> RequiredPermission {
         RequiredPermission {
             lookup: Some(lookup),
             ..self

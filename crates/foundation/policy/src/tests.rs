@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::condition_keys;
 use crate::pattern::{glob, wildcards};
 use crate::{
-    AllowRequirement, CallerPermissions, GlobalConditionContext, NamedPolicy, Policy,
+    CallerPermissions, ExplicitAllowRequirement, GlobalConditionContext, NamedPolicy, Policy,
     PolicyDocumentKind, Principal, RequiredPermission,
 };
 
@@ -241,8 +241,8 @@ fn a_scope_decides_each_object_below_a_prefix() {
 
 #[test]
 fn a_step_without_an_allow_still_meets_denies_and_key_policies() {
-    let step =
-        RequiredPermission::new("kms:Decrypt", "*").demanding(AllowRequirement::AllowIfStrict);
+    let step = RequiredPermission::new("kms:Decrypt", "*")
+        .demanding(ExplicitAllowRequirement::AllowIfStrict);
     assert!(allows(&session(&[]), &step));
     assert!(!allows(&session(&[json!({"Effect": "Deny"})]), &step));
     let (_, of_another) = policy(
@@ -299,7 +299,8 @@ fn a_sufficient_resource_spares_an_allow_of_its_action_but_no_deny() {
     let (usual, other) = ("arn:aws:rds:::usual", "arn:aws:rds:::other");
     let needs = [
         RequiredPermission::new("rds:Describe", usual),
-        RequiredPermission::new("rds:Describe", other).demanding(AllowRequirement::Sufficient),
+        RequiredPermission::new("rds:Describe", other)
+            .demanding(ExplicitAllowRequirement::Sufficient),
     ];
     let deny = |resource| json!({"Effect": "Deny", "Resource": resource});
     for (statements, holds) in [
@@ -354,25 +355,29 @@ fn a_missing_key_gets_a_warning_wherever_it_could_matter() {
 
 #[test]
 fn a_policy_asks_for_every_key_that_it_reads() {
-    use crate::ContextDepth;
+    use crate::RequiredContextLevel;
     for (key, value, depth) in [
-        ("aws:username", "a", ContextDepth::Resources),
+        ("aws:username", "a", RequiredContextLevel::Resources),
         (
             "DynamoDB:leadingkeys",
             "${aws:username}",
-            ContextDepth::LeadingKeys,
+            RequiredContextLevel::LeadingKeys,
         ),
         (
             "aws:username",
             "${dynamodb:LeadingKeys}",
-            ContextDepth::LeadingKeys,
+            RequiredContextLevel::LeadingKeys,
         ),
         (
             "dynamodb:LeadingKeys",
             "${aws:ResourceTag/a}",
-            ContextDepth::Keys,
+            RequiredContextLevel::Keys,
         ),
-        ("dynamodb:FirstPartitionKeyValues", "a", ContextDepth::Keys),
+        (
+            "dynamodb:FirstPartitionKeyValues",
+            "a",
+            RequiredContextLevel::Keys,
+        ),
     ] {
         let condition = json!({ "StringEquals": { key: value } });
         let statement =

@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use quorate_base::UnixMillis;
 
 use crate::transport::{RpcClient, RpcError, RpcRouter};
-use crate::{NodeInfo, ProcessIdentity};
+use crate::{NodeContactInfo, ProcessIdentity};
 
 const METHOD: &str = "region.api_certificate";
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -76,7 +76,7 @@ pub fn route(identity: ProcessIdentity, router: &mut RpcRouter) {
 /// When the node does not answer, refuses a name, or is of a release without this method.
 pub async fn ask(
     caller: &RpcClient,
-    node: &NodeInfo,
+    node: &NodeContactInfo,
     names: &[String],
 ) -> Result<ApiCertificate, RpcError> {
     caller

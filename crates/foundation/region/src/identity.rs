@@ -15,9 +15,9 @@ use sha2::{Digest, Sha256};
 use quorate_base::{NodeId, RegionName};
 
 use crate::ca::{CaError, CertificateAuthority};
-use crate::directory::generation_name;
 use crate::engine_tls::EngineCertificateIssuer;
-use crate::map::RegionMap;
+use crate::node_directory::generation_name;
+use crate::region_map::InitialRegionLayout;
 use crate::secret_file::write_secret;
 
 /// First characters of a join token: what it is, and the version of what follows.
@@ -27,7 +27,7 @@ pub(crate) const NEIGHBOUR_SUFFIX: &str = ".neighbour.quorate.internal";
 
 /// A process's role in the region.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PeerRole {
+pub enum ProcessRole {
     /// A node of a zone.
     Node(NodeId),
     /// A gateway, by the name it was given.
@@ -36,20 +36,20 @@ pub enum PeerRole {
     Neighbour(RegionName),
 }
 
-impl PeerRole {
+impl ProcessRole {
     /// The gateway that `quorate host` runs beside a node.
     #[must_use]
-    pub fn gateway_of(node: &NodeId) -> PeerRole {
-        PeerRole::Gateway(node.to_string())
+    pub fn gateway_of(node: &NodeId) -> ProcessRole {
+        ProcessRole::Gateway(node.to_string())
     }
 
     /// The process's own name in its certificates. Gateways' names are free text: their certificates have a digest of it.
     #[must_use]
     pub fn certificate_name(&self) -> String {
         match self {
-            PeerRole::Node(node) => node_name(node),
-            PeerRole::Neighbour(region) => format!("{region}{NEIGHBOUR_SUFFIX}"),
-            PeerRole::Gateway(name) => {
+            ProcessRole::Node(node) => node_name(node),
+            ProcessRole::Neighbour(region) => format!("{region}{NEIGHBOUR_SUFFIX}"),
+            ProcessRole::Gateway(name) => {
                 let digest = hex::encode(&Sha256::digest(name.as_bytes())[..12]);
                 format!("{digest}.gateway.quorate.internal")
             }
@@ -61,9 +61,9 @@ impl PeerRole {
 #[derive(Clone, Serialize, Deserialize)]
 pub struct ProcessIdentity {
     /// The process's role.
-    pub role: PeerRole,
+    pub role: ProcessRole,
     /// The region's name and its initial nodes.
-    pub map: RegionMap,
+    pub map: InitialRegionLayout,
     pub(crate) root_pem: String,
     pub(crate) certificate_pem: String,
     pub(crate) key_pem: String,
@@ -115,10 +115,10 @@ impl ProcessIdentity {
     /// When a certificate cannot be made.
     pub fn for_node(
         ca: &CertificateAuthority,
-        map: &RegionMap,
+        map: &InitialRegionLayout,
         node: &NodeId,
     ) -> Result<ProcessIdentity, CaError> {
-        ProcessIdentity::issue(ca, map, PeerRole::Node(node.clone()), 0)
+        ProcessIdentity::issue(ca, map, ProcessRole::Node(node.clone()), 0)
     }
 
     /// Makes the first identity of a gateway.
@@ -127,10 +127,10 @@ impl ProcessIdentity {
     /// When a certificate cannot be made.
     pub fn for_gateway(
         ca: &CertificateAuthority,
-        map: &RegionMap,
+        map: &InitialRegionLayout,
         name: &str,
     ) -> Result<ProcessIdentity, CaError> {
-        ProcessIdentity::issue(ca, map, PeerRole::Gateway(name.to_owned()), 0)
+        ProcessIdentity::issue(ca, map, ProcessRole::Gateway(name.to_owned()), 0)
     }
 
     /// Issues an identity for a process, with this generation of its join token.
@@ -139,17 +139,17 @@ impl ProcessIdentity {
     /// When a certificate cannot be made.
     pub fn issue(
         ca: &CertificateAuthority,
-        map: &RegionMap,
-        role: PeerRole,
+        map: &InitialRegionLayout,
+        role: ProcessRole,
         generation: u32,
     ) -> Result<ProcessIdentity, CaError> {
         let engine_authority = match &role {
-            PeerRole::Node(node) => Some(ca.intermediate(&format!("Quorate {node} engines"))?),
-            PeerRole::Gateway(_) | PeerRole::Neighbour(_) => None,
+            ProcessRole::Node(node) => Some(ca.intermediate(&format!("Quorate {node} engines"))?),
+            ProcessRole::Gateway(_) | ProcessRole::Neighbour(_) => None,
         };
         let own = role.certificate_name();
         let mut names = vec![own.clone()];
-        if !matches!(role, PeerRole::Neighbour(_)) {
+        if !matches!(role, ProcessRole::Neighbour(_)) {
             names.push(peer_name(&map.region));
         }
         names.extend(generation_name(&own, generation));
@@ -230,7 +230,7 @@ impl ProcessIdentity {
 
 impl std::fmt::Debug for ProcessIdentity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Identity")
+        f.debug_struct("ProcessIdentity")
             .field("role", &self.role)
             .finish_non_exhaustive()
     }

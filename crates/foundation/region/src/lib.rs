@@ -4,18 +4,18 @@
 
 pub mod api_certificate;
 mod ca;
-mod directory;
 mod engine_tls;
 mod identity;
-mod map;
+mod node_directory;
+mod region_map;
 mod replication_tls;
 mod secret_file;
 pub mod transport;
 
 pub use ca::{CaError, CertificateAuthority};
-pub use directory::{CachedNodeDirectory, NodeDirectory, TokenGenerations};
 pub use engine_tls::{EngineCertificateIssuer, IssuedCertificate};
-pub use identity::{HostJoinSettings, IdentityError, JoinToken, PeerRole, ProcessIdentity};
-pub use map::{NodeInfo, RegionMap};
-pub use replication_tls::ReplicationAuthority;
+pub use identity::{HostJoinSettings, IdentityError, JoinToken, ProcessIdentity, ProcessRole};
+pub use node_directory::{CachedNodeDirectory, JoinTokenGenerations, NodeDirectoryUpdates};
+pub use region_map::{InitialRegionLayout, NodeContactInfo};
+pub use replication_tls::ReplicationCa;
 pub use secret_file::write_secret;

@@ -12,9 +12,9 @@ use crate::engine_tls::{EngineCertificateIssuer, IssuedCertificate};
 
 /// The CA that signs one resource's replication client certificates.
 #[derive(Debug, Clone)]
-pub struct ReplicationAuthority(CertificateAuthority);
+pub struct ReplicationCa(CertificateAuthority);
 
-impl ReplicationAuthority {
+impl ReplicationCa {
     /// Generates the private key that all of a region's replication CAs share, as PEM.
     ///
     /// # Errors
@@ -27,14 +27,14 @@ impl ReplicationAuthority {
     ///
     /// # Errors
     /// When the key cannot be read.
-    pub fn of(key_pem: &str, resource_id: &str) -> Result<ReplicationAuthority, CaError> {
+    pub fn of(key_pem: &str, resource_id: &str) -> Result<ReplicationCa, CaError> {
         let mut params = authority_params(resource_id, 0);
         // Give each authority its own key identifier, although they share a key: some TLS libraries find issuers by it instead of
         // by name.
         params.key_identifier_method =
             KeyIdMethod::PreSpecified(Sha256::digest(resource_id)[..20].to_vec());
         params.use_authority_key_identifier_extension = false;
-        Ok(ReplicationAuthority(CertificateAuthority {
+        Ok(ReplicationCa(CertificateAuthority {
             certificate_pem: params.self_signed(&KeyPair::from_pem(key_pem)?)?.pem(),
             key_pem: key_pem.to_owned(),
         }))

@@ -9,19 +9,23 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use quorate_base::{NodeId, RegionName};
-use quorate_region::transport::{RpcClient, RpcError, RpcPeer, RpcRouter, RpcServer};
-use quorate_region::{CertificateAuthority, NodeInfo, PeerRole, ProcessIdentity, RegionMap};
+use quorate_region::transport::{
+    AuthenticatedRpcCaller, RpcClient, RpcError, RpcRouter, RpcServer,
+};
+use quorate_region::{
+    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity, ProcessRole,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-fn region() -> (RegionMap, NodeId) {
+fn region() -> (InitialRegionLayout, NodeId) {
     let region: RegionName = "us-east-1".parse().unwrap();
     let id = region.zone('a').node(1);
     let address: SocketAddr = "127.0.0.1:0".parse().unwrap();
     (
-        RegionMap {
+        InitialRegionLayout {
             region,
-            nodes: vec![NodeInfo {
+            nodes: vec![NodeContactInfo {
                 id: id.clone(),
                 address,
                 voter: true,
@@ -44,13 +48,16 @@ async fn start_at(at: SocketAddr, identity: &ProcessIdentity, mut router: RpcRou
     let address = listener.local_addr().unwrap();
     drop(listener);
     let server = RpcServer::bind(address, identity).await.unwrap();
-    router.on("double", |_: RpcPeer, n: u64| async move { Ok(n * 2) });
-    router.on("fail", |_: RpcPeer, (): ()| async move {
+    router.on("double", |_: AuthenticatedRpcCaller, n: u64| async move {
+        Ok(n * 2)
+    });
+    router.on("fail", |_: AuthenticatedRpcCaller, (): ()| async move {
         Err::<(), _>(String::from("no"))
     });
-    router.on("whoami", |who: RpcPeer, node: NodeId| async move {
-        Ok(who.is_node(&node))
-    });
+    router.on(
+        "whoami",
+        |who: AuthenticatedRpcCaller, node: NodeId| async move { Ok(who.is_node(&node)) },
+    );
     tokio::spawn(server.serve(router));
     address
 }
@@ -110,7 +117,7 @@ async fn a_process_without_the_regions_certificate_gets_nothing() {
     );
 
     // A certificate from the right CA but of another region is recognized by its name.
-    let elsewhere = RegionMap {
+    let elsewhere = InitialRegionLayout {
         region: "eu-west-1".parse().unwrap(),
         ..map.clone()
     };
@@ -129,7 +136,7 @@ async fn a_neighbour_gets_only_what_is_offered_to_neighbours() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
     let mut router = RpcRouter::default();
-    router.on("whence", |who: RpcPeer, (): ()| async move {
+    router.on("whence", |who: AuthenticatedRpcCaller, (): ()| async move {
         Ok(who.neighbour().cloned())
     });
     router.offer_to_neighbours("whence");
@@ -140,7 +147,7 @@ async fn a_neighbour_gets_only_what_is_offered_to_neighbours() {
     .await;
     let other: RegionName = "eu-west-1".parse().unwrap();
     let caller = RpcClient::new(
-        &ProcessIdentity::issue(&ca, &map, PeerRole::Neighbour(other.clone()), 1).unwrap(),
+        &ProcessIdentity::issue(&ca, &map, ProcessRole::Neighbour(other.clone()), 1).unwrap(),
     )
     .unwrap();
     assert_eq!(
@@ -198,12 +205,12 @@ async fn pair(router: RpcRouter) -> (NodeId, RpcClient, SocketAddr) {
 #[tokio::test]
 async fn calls_on_one_connection_do_not_wait_for_each_other() {
     let mut router = RpcRouter::default();
-    router.on("never", |_: RpcPeer, (): ()| {
+    router.on("never", |_: AuthenticatedRpcCaller, (): ()| {
         std::future::pending::<Result<(), String>>()
     });
     router.on(
         "echo",
-        |_: RpcPeer, bytes: Vec<u8>| async move { Ok(bytes) },
+        |_: AuthenticatedRpcCaller, bytes: Vec<u8>| async move { Ok(bytes) },
     );
     let (node, caller, address) = pair(router).await;
     let mut never = std::pin::pin!(caller.call::<_, ()>(&node, address, "never", &(), TIMEOUT));
@@ -242,7 +249,7 @@ async fn a_call_that_nobody_waits_for_is_ended_there() {
     let running = Arc::new(AtomicUsize::new(0));
     let mut router = RpcRouter::default();
     let counted = running.clone();
-    router.on("never", move |_: RpcPeer, (): ()| {
+    router.on("never", move |_: AuthenticatedRpcCaller, (): ()| {
         counted.fetch_add(1, Ordering::SeqCst);
         let held = LiveCallCounter(counted.clone());
         async move {
@@ -265,7 +272,7 @@ async fn a_call_that_nobody_waits_for_is_ended_there() {
 #[tokio::test]
 async fn an_answer_that_will_not_come_is_not_waited_for() {
     let mut router = RpcRouter::default();
-    router.on("panic", |_: RpcPeer, (): ()| async move {
+    router.on("panic", |_: AuthenticatedRpcCaller, (): ()| async move {
         if true {
             panic!("as a broken handler does");
         }
@@ -346,7 +353,10 @@ async fn until_async(done: impl AsyncFn() -> bool) {
 #[tokio::test]
 async fn on_one_host_calls_leave_tls_once_both_sides_have_proven_themselves() {
     let mut router = RpcRouter::default();
-    router.on("echo", |_: RpcPeer, text: String| async move { Ok(text) });
+    router.on(
+        "echo",
+        |_: AuthenticatedRpcCaller, text: String| async move { Ok(text) },
+    );
     let (node, caller, address) = pair(router).await;
     let carried = Arc::new(AtomicUsize::new(0));
     let forwarded = forward(address, carried.clone()).await;
@@ -385,7 +395,7 @@ async fn a_lane_skips_a_late_answer_and_reports_a_refusal() {
     let (release, released) = std::sync::mpsc::channel();
     let mut router = RpcRouter::default();
     let released = std::sync::Mutex::new(released);
-    router.on("block", move |who: RpcPeer, (): ()| {
+    router.on("block", move |who: AuthenticatedRpcCaller, (): ()| {
         assert!(who.is_on_lane());
         std::future::ready(Ok::<u64, _>(released.lock().unwrap().recv().unwrap()))
     });

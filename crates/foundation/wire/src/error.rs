@@ -7,7 +7,7 @@ use crate::query::QueryError;
 /// Why the gateway's API listener refused a request. The codes and status are AWS's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{code}: {message}")]
-pub struct FrontDoorError {
+pub struct ApiListenerError {
     /// HTTP status.
     pub status: StatusCode,
     /// AWS's code, as in `SignatureDoesNotMatch`.
@@ -18,7 +18,7 @@ pub struct FrontDoorError {
 
 /// Why an API request's parameters are rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum InputError {
+pub enum ParameterError {
     /// A request parameter is missing, or has the wrong type.
     #[error(transparent)]
     Query(#[from] QueryError),

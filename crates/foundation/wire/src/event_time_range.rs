@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use quorate_base::UnixMillis;
 
-use crate::error::InputError;
+use crate::error::ParameterError;
 use crate::query::QueryParams;
 
 const MINUTE_MS: u64 = 60_000;
@@ -15,15 +15,15 @@ const DURATION_MINUTES_MAX: i64 = 14 * 24 * 60;
 /// The requested start and end times. The default is the last hour.
 ///
 /// # Errors
-/// As [`InputError`].
+/// As [`ParameterError`].
 pub fn read_period(
     params: &QueryParams<'_>,
     now: UnixMillis,
-) -> Result<RangeInclusive<UnixMillis>, InputError> {
+) -> Result<RangeInclusive<UnixMillis>, ParameterError> {
     let instant = |name: &str| {
         let read = |text: &str| {
             UnixMillis::from_iso8601(text).ok_or_else(|| {
-                InputError::Invalid(format!(
+                ParameterError::Invalid(format!(
                     "Invalid value '{text}' for {name}: must be an ISO 8601 date and time in UTC"
                 ))
             })
@@ -34,7 +34,7 @@ pub fn read_period(
     let end = instant("EndTime")?;
     let requested = params.integer("Duration")?;
     if let Some(wrong) = requested.filter(|minutes| !(1..=DURATION_MINUTES_MAX).contains(minutes)) {
-        return Err(InputError::Invalid(format!(
+        return Err(ParameterError::Invalid(format!(
             "Invalid value {wrong} for Duration. Must be between 1 and {DURATION_MINUTES_MAX}"
         )));
     }
@@ -52,7 +52,7 @@ pub fn read_period(
         }
     };
     if from > to {
-        return Err(InputError::Refused(String::from(
+        return Err(ParameterError::Refused(String::from(
             "StartTime must be before EndTime",
         )));
     }
@@ -83,10 +83,10 @@ mod tests {
         );
         assert_eq!(read("EndTime=2026-11-22T11:00:00Z"), Ok((2 * hour, hour)));
         let reversed = read(&format!("{start}&EndTime=2026-11-22T08:00:00Z"));
-        assert!(matches!(reversed, Err(InputError::Refused(_))));
+        assert!(matches!(reversed, Err(ParameterError::Refused(_))));
         for wrong in ["Duration=0", "Duration=20161", "StartTime=yesterday"] {
             assert!(
-                matches!(read(wrong), Err(InputError::Invalid(_))),
+                matches!(read(wrong), Err(ParameterError::Invalid(_))),
                 "{wrong}"
             );
         }

@@ -2,20 +2,20 @@
 //!
 //! Owns how bytes become a request and an answer becomes bytes. Must not know any resource.
 
-pub mod access;
+pub mod call_permissions;
 pub mod cbor;
 pub mod client;
 pub mod error;
 pub mod event_time_range;
-pub mod frame;
+pub mod framework;
+pub mod marker_pagination;
 pub mod model;
-pub mod page;
-pub mod parameters;
 pub mod protocol;
 pub mod query;
 pub mod query_authorization;
 pub mod query_response;
 pub mod query_service;
+pub mod request_parameters;
 pub mod service;
 pub mod sigv4;
 pub mod subnets;

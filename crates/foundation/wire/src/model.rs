@@ -1,10 +1,10 @@
 //! Operations and parameters from AWS's models. `cargo xtask models` writes each service's `model.rs` in terms of these macros.
 
-use crate::access::{ApiOperation, AuditCategory};
+use crate::call_permissions::{AuditCategory, AuditedOperation};
 
 /// The name of one AWS API operation, its request parameters' names, and how it is audited.
 #[derive(Debug)]
-pub struct OperationSignature {
+pub struct OperationMetadata {
     /// The operation's name, as in `CreateKey`.
     pub name: &'static str,
     /// The operation's kind, which decides whether the audit trail records it.
@@ -15,7 +15,7 @@ pub struct OperationSignature {
     pub hidden: &'static [&'static str],
 }
 
-impl OperationSignature {
+impl OperationMetadata {
     /// Whether the API operation has a request parameter of this name.
     #[must_use]
     pub fn has(&self, member: &str) -> bool {
@@ -24,12 +24,12 @@ impl OperationSignature {
 }
 
 /// The enum of the API operations that one AWS service implements.
-pub trait Operations: Copy + Send + Sync + 'static {
+pub trait OperationEnum: Copy + Send + Sync + 'static {
     /// Looks up an operation by name. None if it is not offered.
     fn parse(name: &str) -> Option<Self>;
 
     /// The operation's request parameter names, and its kind for auditing.
-    fn signature(self) -> &'static OperationSignature;
+    fn signature(self) -> &'static OperationMetadata;
 
     /// The operation's name in AWS's API.
     fn name(self) -> &'static str {
@@ -38,19 +38,19 @@ pub trait Operations: Copy + Send + Sync + 'static {
 
     /// Describes how the operation with this name is audited, whether or not Quorate implements it.
     #[must_use]
-    fn audited(name: &str) -> ApiOperation {
+    fn audited(name: &str) -> AuditedOperation {
         match Self::parse(name).map(Self::signature) {
-            Some(&OperationSignature {
+            Some(&OperationMetadata {
                 name,
                 effect,
                 audited,
                 ..
-            }) => ApiOperation {
+            }) => AuditedOperation {
                 name: name.into(),
                 effect,
                 audited,
             },
-            None => ApiOperation::foreign(name),
+            None => AuditedOperation::foreign(name),
         }
     }
 }
@@ -63,7 +63,7 @@ macro_rules! operations {
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub enum Op { $($name,)* }
 
-        impl $crate::model::Operations for Op {
+        impl $crate::model::OperationEnum for Op {
             fn parse(name: &str) -> Option<Op> {
                 match name {
                     $(stringify!($name) => Some(Op::$name),)*
@@ -71,11 +71,11 @@ macro_rules! operations {
                 }
             }
 
-            fn signature(self) -> &'static $crate::model::OperationSignature {
+            fn signature(self) -> &'static $crate::model::OperationMetadata {
                 match self {
-                    $(Op::$name => &$crate::model::OperationSignature {
+                    $(Op::$name => &$crate::model::OperationMetadata {
                         name: stringify!($name),
-                        effect: $crate::access::AuditCategory::$effect,
+                        effect: $crate::call_permissions::AuditCategory::$effect,
                         audited: &[$(stringify!($audited)),*],
                         hidden: &[$(stringify!($hidden)),*],
                     },)*
@@ -101,10 +101,10 @@ macro_rules! member_names {
 #[macro_export]
 macro_rules! input {
     ($($field:ident = $name:literal;)* $(!$refused:literal: $remedy:literal;)*) => {
-        impl $crate::frame::Input for Input {
+        impl $crate::framework::Input for Input {
             const REFUSED: &'static [(&'static str, &'static str)] = &[$(($refused, $remedy)),*];
 
-            fn take(given: &mut $crate::frame::RawParameters) -> Result<Input, $crate::frame::ApiCallError> {
+            fn take(given: &mut $crate::framework::RawParameters) -> Result<Input, $crate::framework::ApiCallError> {
                 Ok(Input { $($field: given.take($name)?,)* })
             }
         }

@@ -6,14 +6,14 @@ use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use serde_json::{Value, json};
 
 use crate::cbor;
-use crate::error::FrontDoorError;
+use crate::error::ApiListenerError;
 use crate::xml::XmlElement;
 
 const SMITHY_PROTOCOL: &str = "smithy-protocol";
 
 /// AWS's wire protocols, grouped by the format of their error responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Protocol {
+pub enum AwsWireProtocol {
     /// AWS's Query protocol, and REST with XML.
     Query,
     /// EC2's variant of Query.
@@ -26,33 +26,33 @@ pub enum Protocol {
     Cbor,
 }
 
-impl Protocol {
+impl AwsWireProtocol {
     /// The protocol of a request that was signed for this service.
     #[must_use]
-    pub fn of(service: &str, target: &str, headers: &HeaderMap) -> Protocol {
+    pub fn of(service: &str, target: &str, headers: &HeaderMap) -> AwsWireProtocol {
         let is_form = |kind: &HeaderValue| {
             kind.as_bytes()
                 .starts_with(b"application/x-www-form-urlencoded")
         };
         match service {
-            "s3" => Protocol::S3,
-            "ec2" => Protocol::Ec2,
-            "cloudfront" | "route53" => Protocol::Query,
-            _ if headers.contains_key(SMITHY_PROTOCOL) => Protocol::Cbor,
-            _ if headers.contains_key("x-amz-target") => Protocol::Json,
+            "s3" => AwsWireProtocol::S3,
+            "ec2" => AwsWireProtocol::Ec2,
+            "cloudfront" | "route53" => AwsWireProtocol::Query,
+            _ if headers.contains_key(SMITHY_PROTOCOL) => AwsWireProtocol::Cbor,
+            _ if headers.contains_key("x-amz-target") => AwsWireProtocol::Json,
             _ if headers.get(CONTENT_TYPE).is_some_and(is_form)
                 || target == "/"
                 || target.starts_with("/?") =>
             {
-                Protocol::Query
+                AwsWireProtocol::Query
             }
-            _ => Protocol::Json,
+            _ => AwsWireProtocol::Json,
         }
     }
 
     /// Builds an error response in this protocol.
     #[must_use]
-    pub fn error(self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+    pub fn error(self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
         let side = if error.status.is_server_error() {
             "Receiver"
         } else {
@@ -62,14 +62,14 @@ impl Protocol {
             .field("Code", error.code)
             .field("Message", &error.message);
         let document = match self {
-            Protocol::Query => XmlElement::new("ErrorResponse")
+            AwsWireProtocol::Query => XmlElement::new("ErrorResponse")
                 .with(inner.field("Type", side))
                 .field("RequestId", request_id),
-            Protocol::Ec2 => XmlElement::new("Response")
+            AwsWireProtocol::Ec2 => XmlElement::new("Response")
                 .with(XmlElement::new("Errors").with(inner))
                 .field("RequestID", request_id),
-            Protocol::S3 => inner.field("RequestId", request_id),
-            Protocol::Json | Protocol::Cbor => {
+            AwsWireProtocol::S3 => inner.field("RequestId", request_id),
+            AwsWireProtocol::Json | AwsWireProtocol::Cbor => {
                 let mut response = self.structure(
                     error.status,
                     &json!({ "__type": error.code, "message": error.message }),
@@ -86,7 +86,7 @@ impl Protocol {
     /// Builds a structured response: in CBOR if the request used CBOR, and otherwise in JSON.
     #[must_use]
     pub fn structure(self, status: StatusCode, members: &Value) -> Response<Bytes> {
-        if self != Protocol::Cbor {
+        if self != AwsWireProtocol::Cbor {
             return respond(
                 status,
                 "application/x-amz-json-1.0",

@@ -1,8 +1,8 @@
 //! Rules that say which parameters of a Query request name the resources that its action needs permissions on.
 
-use crate::access::{RequiredPermission, condition_keys};
-use crate::error::InputError;
-use crate::model::OperationSignature;
+use crate::call_permissions::{RequiredPermission, condition_keys};
+use crate::error::ParameterError;
+use crate::model::OperationMetadata;
 use crate::query::QueryParams;
 use crate::tags::read_tags;
 
@@ -18,7 +18,7 @@ pub fn mentions<'a, Kind: Copy>(
     rule: ResourceParameterRule<Kind>,
     params: &QueryParams<'a>,
     max: usize,
-) -> Result<Vec<(Kind, &'a str)>, InputError> {
+) -> Result<Vec<(Kind, &'a str)>, ParameterError> {
     let mut found = Vec::new();
     for (member, kind) in rule {
         let names = if found.is_empty() {
@@ -29,7 +29,7 @@ pub fn mentions<'a, Kind: Copy>(
         found.extend(names.into_iter().map(|name| (kind, name)));
     }
     if found.len() > max {
-        return Err(InputError::Invalid(format!(
+        return Err(ParameterError::Invalid(format!(
             "A request names at most {max} resources."
         )));
     }
@@ -42,9 +42,9 @@ pub fn with_request_tags(
     needs: Vec<RequiredPermission>,
     service: &str,
     own_prefix: Option<condition_keys::ConditionKeyPrefix>,
-    action: &OperationSignature,
+    action: &OperationMetadata,
     params: &QueryParams<'_>,
-) -> Result<Vec<RequiredPermission>, InputError> {
+) -> Result<Vec<RequiredPermission>, ParameterError> {
     let tags = if action.has("Tags") {
         read_tags(params)?
     } else {

@@ -7,12 +7,14 @@ use bytes::Bytes;
 use http::{HeaderValue, Response, StatusCode};
 use quorate_base::{AccountId, RegionName};
 
-use crate::access::{ApiOperation, ContextDepth, RequiredPermission, RequiredPermissions};
-use crate::error::FrontDoorError;
-use crate::model::Operations;
+use crate::call_permissions::{
+    AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
+};
+use crate::error::ApiListenerError;
+use crate::model::OperationEnum;
 use crate::query::{QueryError, QueryForm, QueryParams};
 use crate::query_response;
-use crate::service::{ApiResponseFuture, AwsService, VerifiedCall};
+use crate::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 use crate::xml::XmlElement;
 
 /// The response header that lists the request parameters which were ignored. AWS ignores unknown parameters too, but silently.
@@ -36,7 +38,7 @@ pub struct QueryCall<'a, R> {
 }
 
 /// The service-specific part of an AWS service that uses the Query protocol, such as RDS or ElastiCache.
-pub trait QueryApi: 'static {
+pub trait QueryServiceSpec: 'static {
     /// The service name in the credential scope, as in `rds`.
     const SIGNING_NAME: &'static str;
     /// The XML namespace of the service's responses. The date in it is the API's version.
@@ -44,7 +46,7 @@ pub trait QueryApi: 'static {
     /// The request parameters that AWS takes in any case. Permission rules and handlers both get their values in lower case.
     const CASELESS: &'static [&'static str];
     /// The API actions that the service offers.
-    type Op: Operations;
+    type Op: OperationEnum;
     /// The service's handle on one region.
     type Region: Send + Sync;
     /// The service's error type, which says why an API action was refused or failed.
@@ -61,7 +63,7 @@ pub trait QueryApi: 'static {
     /// The IAM permissions that the call requires, as [`AwsService::needs`] defines them.
     fn needs(
         request: QueryCall<'_, Self::Region>,
-        depth: ContextDepth,
+        depth: RequiredContextLevel,
     ) -> impl Future<Output = Result<Vec<RequiredPermission>, Self::Error>> + Send;
 
     /// The HTTP status and AWS's code.
@@ -69,27 +71,27 @@ pub trait QueryApi: 'static {
 }
 
 /// A service with the Query protocol, in all regions that this gateway serves.
-pub struct QueryService<A: QueryApi> {
+pub struct QueryDispatcher<A: QueryServiceSpec> {
     regions: BTreeMap<RegionName, A::Region>,
 }
 
-impl<A: QueryApi> QueryService<A> {
+impl<A: QueryServiceSpec> QueryDispatcher<A> {
     /// The service over these regions.
     #[must_use]
-    pub fn new(regions: impl IntoIterator<Item = A::Region>) -> QueryService<A> {
+    pub fn new(regions: impl IntoIterator<Item = A::Region>) -> QueryDispatcher<A> {
         let regions = regions.into_iter();
-        QueryService {
+        QueryDispatcher {
             regions: regions.map(|r| (A::name(&r).clone(), r)).collect(),
         }
     }
 
-    fn form(call: &VerifiedCall) -> Result<QueryForm, QueryError> {
+    fn form(call: &AuthenticatedApiCall) -> Result<QueryForm, QueryError> {
         Ok(QueryForm::of_request(&call.target, &call.body)?.with_lower_case(A::CASELESS))
     }
 
     fn parse_call<'a>(
         &'a self,
-        call: &'a VerifiedCall,
+        call: &'a AuthenticatedApiCall,
         form: &'a QueryForm,
     ) -> Result<QueryCall<'a, A::Region>, QueryError> {
         let params = form.root();
@@ -113,7 +115,7 @@ impl<A: QueryApi> QueryService<A> {
         })
     }
 
-    async fn answer(&self, call: &VerifiedCall) -> Result<Response<Bytes>, A::Error> {
+    async fn answer(&self, call: &AuthenticatedApiCall) -> Result<Response<Bytes>, A::Error> {
         let form = Self::form(call)?;
         let requested = self.parse_call(call, &form)?;
         let action = requested.action;
@@ -126,17 +128,21 @@ impl<A: QueryApi> QueryService<A> {
     }
 }
 
-impl<A: QueryApi> AwsService for QueryService<A> {
+impl<A: QueryServiceSpec> AwsService for QueryDispatcher<A> {
     fn signing_name(&self) -> &'static str {
         A::SIGNING_NAME
     }
 
-    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
+    fn operation(&self, call: &AuthenticatedApiCall) -> Option<AuditedOperation> {
         let form = QueryForm::of_request(&call.target, &call.body).ok()?;
         form.root().text("Action").map(A::Op::audited)
     }
 
-    fn needs<'a>(&'a self, call: &'a VerifiedCall, depth: ContextDepth) -> RequiredPermissions<'a> {
+    fn needs<'a>(
+        &'a self,
+        call: &'a AuthenticatedApiCall,
+        depth: RequiredContextLevel,
+    ) -> PermissionsFuture<'a> {
         let needs = async move {
             let form = Self::form(call)?;
             A::needs(self.parse_call(call, &form)?, depth).await
@@ -144,7 +150,7 @@ impl<A: QueryApi> AwsService for QueryService<A> {
         Box::pin(async move {
             needs.await.map_err(|error| {
                 let (status, code) = A::wire(&error);
-                FrontDoorError {
+                ApiListenerError {
                     status,
                     code,
                     message: error.to_string(),
@@ -153,7 +159,7 @@ impl<A: QueryApi> AwsService for QueryService<A> {
         })
     }
 
-    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
+    fn call(&self, call: AuthenticatedApiCall) -> ApiResponseFuture<'_> {
         Box::pin(async move {
             let request = &call.request_id;
             match self.answer(&call).await {
@@ -170,7 +176,7 @@ impl<A: QueryApi> AwsService for QueryService<A> {
         })
     }
 
-    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+    fn refuse(&self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
         let status = error.status;
         let code = error.code;
         query_response::failure(status, code, &error.message, A::NAMESPACE, request_id)

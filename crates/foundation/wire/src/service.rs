@@ -9,13 +9,13 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, Response};
 use quorate_base::{AccountId, RegionName};
 
-use crate::access::{
-    AllowedResources, ApiOperation, ContextDepth, RequiredPermissions, target_operation,
+use crate::call_permissions::{
+    AllowedResources, AuditedOperation, PermissionsFuture, RequiredContextLevel, target_operation,
 };
 
 /// One AWS API request whose signature the gateway has already verified.
 #[derive(Debug, Clone)]
-pub struct VerifiedCall {
+pub struct AuthenticatedApiCall {
     /// Region of the credential scope.
     pub region: RegionName,
     /// The account that owns the access key.
@@ -65,7 +65,7 @@ impl Clone for ParsedBodyCache {
 
 /// Whether Quorate or an upstream endpoint answers a call, for a service that Quorate implements only in part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LocalOrUpstream {
+pub enum CallHandlingSide {
     /// Quorate answers the call.
     Here,
     /// The upstream endpoint to which the service is forwarded answers the call.
@@ -96,37 +96,41 @@ pub trait AwsService: Send + Sync {
     }
 
     /// Whether Quorate or the upstream endpoint answers this call. Called only if the service can be forwarded.
-    fn side(&self, _call: &VerifiedCall) -> LocalOrUpstream {
-        LocalOrUpstream::Here
+    fn side(&self, _call: &AuthenticatedApiCall) -> CallHandlingSide {
+        CallHandlingSide::Here
     }
 
     /// The operation that a call asks for. It is asked for every call, so it must be cheap.
-    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
-        target_operation(call).map(ApiOperation::foreign)
+    fn operation(&self, call: &AuthenticatedApiCall) -> Option<AuditedOperation> {
+        target_operation(call).map(AuditedOperation::foreign)
     }
 
     /// The permissions that a call needs. It must resolve names exactly as [`AwsService::call`] does, and change nothing. An empty
     /// list means that the operation has no rule: only an administrator's key may call it.
     fn needs<'a>(
         &'a self,
-        _call: &'a VerifiedCall,
-        _depth: ContextDepth,
-    ) -> RequiredPermissions<'a> {
+        _call: &'a AuthenticatedApiCall,
+        _depth: RequiredContextLevel,
+    ) -> PermissionsFuture<'a> {
         Box::pin(std::future::ready(Ok(Vec::new())))
     }
 
     /// Executes one API call, and returns its HTTP response.
-    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_>;
+    fn call(&self, call: AuthenticatedApiCall) -> ApiResponseFuture<'_>;
 
     /// Answers a call that was authorized for an object prefix. It must touch only the objects that the caller's policy scope
     /// allows.
-    fn call_within(&self, call: VerifiedCall, _scope: AllowedResources) -> ApiResponseFuture<'_> {
+    fn call_within(
+        &self,
+        call: AuthenticatedApiCall,
+        _scope: AllowedResources,
+    ) -> ApiResponseFuture<'_> {
         self.call(call)
     }
 
     /// An error that the gateway found before the service could be asked (a bad signature, a body too
     /// large), in the protocol of this service.
-    fn refuse(&self, request_id: &str, error: &crate::error::FrontDoorError) -> Response<Bytes>;
+    fn refuse(&self, request_id: &str, error: &crate::error::ApiListenerError) -> Response<Bytes>;
 }
 
 /// Gives a service the method `into_service`.

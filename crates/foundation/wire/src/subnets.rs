@@ -29,7 +29,7 @@ pub trait SubnetSource: Send + Sync {
 
 /// The subnets of a subnet group, with their zones and their VPC.
 #[derive(Debug, Clone)]
-pub struct SubnetPlacement {
+pub struct SubnetGroupLayout {
     /// The subnet ids, each with its zone.
     pub subnets: Vec<(String, ZoneName)>,
     /// The subnets' VPC; none means [`OWN_VPC`].
@@ -44,7 +44,7 @@ pub fn spread(
     ids: &[&str],
     zones: &[ZoneName],
     known: &[Subnet],
-) -> Result<SubnetPlacement, String> {
+) -> Result<SubnetGroupLayout, String> {
     let mut in_turn = zones.iter().cycle();
     let mut subnets = Vec::new();
     let mut vpc = None;
@@ -64,7 +64,7 @@ pub fn spread(
             subnets.push((id.to_owned(), zone.clone()));
         }
     }
-    Ok(SubnetPlacement { subnets, vpc })
+    Ok(SubnetGroupLayout { subnets, vpc })
 }
 
 /// The subnets of the default group.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::error::InputError;
+use crate::error::ParameterError;
 use crate::query::QueryParams;
 use crate::xml::XmlElement;
 
@@ -47,7 +47,7 @@ pub fn users_tags(tags: &[Tag]) -> Vec<Tag> {
 ///
 /// # Errors
 /// One is a system tag's.
-pub fn read_tag_keys<'p>(params: &QueryParams<'p>) -> Result<Vec<&'p str>, InputError> {
+pub fn read_tag_keys<'p>(params: &QueryParams<'p>) -> Result<Vec<&'p str>, ParameterError> {
     let keys = params.list("TagKeys", "member");
     keys.iter()
         .filter(|key| is_reserved(key))
@@ -67,8 +67,8 @@ pub struct Tag {
 /// Reads and checks the `Tags` of a request.
 ///
 /// # Errors
-/// As [`InputError`].
-pub fn read_tags(params: &QueryParams<'_>) -> Result<Vec<Tag>, InputError> {
+/// As [`ParameterError`].
+pub fn read_tags(params: &QueryParams<'_>) -> Result<Vec<Tag>, ParameterError> {
     let mut tags = Vec::new();
     let mut keys = BTreeSet::new();
     for given in params.structures("Tags", "Tag") {
@@ -76,7 +76,7 @@ pub fn read_tags(params: &QueryParams<'_>) -> Result<Vec<Tag>, InputError> {
         let value = given.raw("Value").unwrap_or_default().to_owned();
         check_tag(&key, &value)?;
         if !keys.insert(key.clone()) {
-            return Err(InputError::Invalid(format!(
+            return Err(ParameterError::Invalid(format!(
                 "The tag key {key} is given more than once."
             )));
         }
@@ -99,10 +99,10 @@ pub fn put_tags(tags: &mut Vec<Tag>, added: &[Tag]) {
 /// Rejects a resource's tag list if it exceeds the maximum number of tags.
 ///
 /// # Errors
-/// [`InputError::TooManyTags`].
-pub fn check_tag_count(tags: &[Tag]) -> Result<(), InputError> {
+/// [`ParameterError::TooManyTags`].
+pub fn check_tag_count(tags: &[Tag]) -> Result<(), ParameterError> {
     if users_tags(tags).len() > TAGS_MAX {
-        return Err(InputError::TooManyTags);
+        return Err(ParameterError::TooManyTags);
     }
     Ok(())
 }
@@ -118,7 +118,7 @@ pub fn tag_list(tags: &[Tag]) -> XmlElement {
 }
 
 /// Checks the length and the characters of one tag.
-pub fn check_tag(key: &str, value: &str) -> Result<(), InputError> {
+pub fn check_tag(key: &str, value: &str) -> Result<(), ParameterError> {
     let allowed = |c: char| c.is_alphanumeric() || c.is_whitespace() || "_.:/=+-@".contains(c);
     let problem = if key.chars().count() > KEY_CHARS_MAX {
         format!("The tag key {key} is longer than {KEY_CHARS_MAX} characters.")
@@ -133,7 +133,7 @@ pub fn check_tag(key: &str, value: &str) -> Result<(), InputError> {
     } else {
         return Ok(());
     };
-    Err(InputError::Invalid(problem))
+    Err(ParameterError::Invalid(problem))
 }
 
 /// Checks tags that are kept as a map against AWS's bounds.
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
     use crate::query::QueryForm;
 
-    fn read(pairs: &[(&str, &str)]) -> Result<Vec<Tag>, InputError> {
+    fn read(pairs: &[(&str, &str)]) -> Result<Vec<Tag>, ParameterError> {
         let tag = |(number, (key, value)): (usize, &(&str, &str))| {
             let name = format!("Tags.Tag.{}", number + 1);
             let encoded = |text: &str| text.replace('+', "%2B").replace(' ', "%20");
@@ -201,6 +201,6 @@ mod tests {
         }
         let keys: Vec<String> = (0..=TAGS_MAX).map(|n| n.to_string()).collect();
         let many: Vec<_> = keys.iter().map(|key| (key.as_str(), "")).collect();
-        assert_eq!(read(&many), Err(InputError::TooManyTags));
+        assert_eq!(read(&many), Err(ParameterError::TooManyTags));
     }
 }

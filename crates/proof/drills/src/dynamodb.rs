@@ -11,14 +11,14 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_oracle::WriteId;
 
-use crate::fault::{Fault, FaultTarget};
-use crate::verdict::OnProgress;
+use crate::fault::{DrillFaultInjector, InjectedZoneFault};
+use crate::verdict::TimelineCallback;
 
 pub use report::DynamoDbVerdict;
 pub use table::{CallOutcome, DrillTable, ReadConsistency};
 
-use clients::TableClients;
-use report::TableFaultTimes;
+use clients::RunningTableClients;
+use report::DynamoDbPhaseTimes;
 
 /// Backoff between attempts to read back the items that the clients appended.
 const READ_AGAIN: Duration = Duration::from_millis(500);
@@ -27,9 +27,9 @@ const READ_WITHIN: Duration = Duration::from_secs(60);
 
 /// The DynamoDB drill's fault, load and duration.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DynamoDbDrill {
+pub struct DynamoDbDrillConfig {
     /// The fault to inject; none to run the load without a fault.
-    pub fault: Option<Fault>,
+    pub fault: Option<InjectedZoneFault>,
     /// How many clients there are; 1 to 256.
     pub clients: u32,
     /// The length of each of the drill's three phases: before the fault, during it, and after it.
@@ -40,10 +40,10 @@ pub struct DynamoDbDrill {
     pub broken_reads: bool,
 }
 
-impl Default for DynamoDbDrill {
-    fn default() -> DynamoDbDrill {
-        DynamoDbDrill {
-            fault: Some(Fault::KillZone),
+impl Default for DynamoDbDrillConfig {
+    fn default() -> DynamoDbDrillConfig {
+        DynamoDbDrillConfig {
+            fault: Some(InjectedZoneFault::KillZone),
             clients: 8,
             each: Duration::from_secs(5),
             seed: 0,
@@ -59,9 +59,9 @@ impl Default for DynamoDbDrill {
 /// read back.
 pub async fn run_dynamodb(
     table: Arc<dyn DrillTable>,
-    faults: &dyn FaultTarget,
-    drill: &DynamoDbDrill,
-    on_progress: &OnProgress,
+    faults: &dyn DrillFaultInjector,
+    drill: &DynamoDbDrillConfig,
+    on_progress: &TimelineCallback,
 ) -> anyhow::Result<DynamoDbVerdict> {
     table.create().await.context("create the drill's table")?;
     let result = drill_on(&table, faults, drill, on_progress).await;
@@ -73,13 +73,13 @@ pub async fn run_dynamodb(
 
 async fn drill_on(
     table: &Arc<dyn DrillTable>,
-    faults: &dyn FaultTarget,
-    drill: &DynamoDbDrill,
-    on_progress: &OnProgress,
+    faults: &dyn DrillFaultInjector,
+    drill: &DynamoDbDrillConfig,
+    on_progress: &TimelineCallback,
 ) -> anyhow::Result<DynamoDbVerdict> {
-    let clients = TableClients::start(table, drill);
+    let clients = RunningTableClients::start(table, drill);
     let mut timeline = Vec::new();
-    let mut note = |clients: &TableClients, line: String| {
+    let mut note = |clients: &RunningTableClients, line: String| {
         let at_ms = clients.now_us() / 1_000;
         on_progress(at_ms, &line);
         timeline.push((at_ms, line));
@@ -111,7 +111,7 @@ async fn drill_on(
     note(&clients, String::from("the clients stop"));
     let history = clients.stop().await;
     let rows = read_back(table.as_ref()).await?;
-    let fault_times = TableFaultTimes {
+    let fault_times = DynamoDbPhaseTimes {
         begun_us,
         injected_us,
         end_us,

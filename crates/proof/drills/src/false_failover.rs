@@ -16,9 +16,9 @@ use tokio::time::Instant;
 
 use quorate_base::ZoneName;
 
-use crate::fault::{Fault, FaultTarget};
+use crate::fault::{DrillFaultInjector, InjectedZoneFault};
 use crate::region::BoxedFuture;
-use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, OnProgress, seconds};
+use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, TimelineCallback, seconds};
 
 pub use database::PolledSqlTable;
 
@@ -54,7 +54,7 @@ pub trait FalseFailoverRegion: Send + Sync {
 
 /// The outcomes of the requests to one resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RequestOutcomes {
+pub struct RequestTally {
     /// Requests that succeeded.
     pub done: u64,
     /// The number of requests that were refused or got no response.
@@ -69,7 +69,7 @@ pub struct FalseFailoverVerdict {
     /// How long the clients worked.
     pub seconds: u64,
     /// The requests' outcomes, by resource.
-    pub requests: BTreeMap<String, RequestOutcomes>,
+    pub requests: BTreeMap<String, RequestTally>,
     /// Leader changes and engine restarts that happened without any fault.
     pub changes: Vec<(u64, String)>,
     /// The first few failed requests, each with its time and error message.
@@ -147,9 +147,9 @@ impl fmt::Display for FalseFailoverVerdict {
 pub async fn run_calm(
     region: &dyn FalseFailoverRegion,
     resources: Vec<Arc<dyn PolledResource>>,
-    faults: &dyn FaultTarget,
+    faults: &dyn DrillFaultInjector,
     lasts: Duration,
-    on_progress: &OnProgress,
+    on_progress: &TimelineCallback,
 ) -> anyhow::Result<FalseFailoverVerdict> {
     let start = Instant::now();
     let clients = PollingClients::start(resources, start);
@@ -187,12 +187,12 @@ pub async fn run_calm(
 /// Pauses a leader's zone, and returns the failover time in milliseconds; none if it exceeds the deadline.
 async fn measure_failover(
     region: &dyn FalseFailoverRegion,
-    faults: &dyn FaultTarget,
+    faults: &dyn DrillFaultInjector,
 ) -> anyhow::Result<Option<u64>> {
     let (name, zone) = region.led().await?;
     let before = region.state().await?.remove(&name);
     faults
-        .inject(Fault::PauseZone, &zone, "")
+        .inject(InjectedZoneFault::PauseZone, &zone, "")
         .await
         .context("pause a zone")?;
     let paused = Instant::now();
@@ -207,7 +207,7 @@ async fn measure_failover(
         }
     };
     let noticed = tokio::time::timeout(NOTICED_WITHIN, replaced).await.ok();
-    let healed = faults.heal(Fault::PauseZone, &zone, "").await;
+    let healed = faults.heal(InjectedZoneFault::PauseZone, &zone, "").await;
     healed.context("resume the zone")?;
     Ok(noticed)
 }
@@ -228,12 +228,12 @@ fn ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-type ClientOutcome = (String, RequestOutcomes, Vec<(u64, String)>);
+type PollingClientResult = (String, RequestTally, Vec<(u64, String)>);
 
 /// The drill's running clients, one for each resource.
 struct PollingClients {
     stop: watch::Sender<bool>,
-    working: JoinSet<ClientOutcome>,
+    working: JoinSet<PollingClientResult>,
 }
 
 impl PollingClients {
@@ -243,7 +243,7 @@ impl PollingClients {
         for resource in resources {
             let stop = stop.subscribe();
             working.spawn(async move {
-                let mut requests = RequestOutcomes::default();
+                let mut requests = RequestTally::default();
                 let mut failures = Vec::new();
                 while !*stop.borrow() {
                     let sent_at = Instant::now();
@@ -265,7 +265,7 @@ impl PollingClients {
         PollingClients { stop, working }
     }
 
-    async fn stop(self) -> (BTreeMap<String, RequestOutcomes>, Vec<(u64, String)>) {
+    async fn stop(self) -> (BTreeMap<String, RequestTally>, Vec<(u64, String)>) {
         self.stop.send_replace(true);
         let mut all = (BTreeMap::new(), Vec::new());
         for (name, requests, failures) in self.working.join_all().await {

@@ -10,7 +10,7 @@ use crate::region::BoxedFuture;
 /// A fault to inject into the primary's zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Fault {
+pub enum InjectedZoneFault {
     /// Every process of the zone is killed at once, as by `kill -9`.
     KillZone,
     /// The node that holds the primary is killed; its engines die with it.
@@ -24,67 +24,69 @@ pub enum Fault {
     PauseNode,
 }
 
-impl Fault {
+impl InjectedZoneFault {
     /// All faults, in the order in which the command line names them.
-    pub const ALL: [Fault; 5] = [
-        Fault::KillZone,
-        Fault::KillNode,
-        Fault::KillEngine,
-        Fault::PauseZone,
-        Fault::PauseNode,
+    pub const ALL: [InjectedZoneFault; 5] = [
+        InjectedZoneFault::KillZone,
+        InjectedZoneFault::KillNode,
+        InjectedZoneFault::KillEngine,
+        InjectedZoneFault::PauseZone,
+        InjectedZoneFault::PauseNode,
     ];
 
     /// The fault's name on the command line.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
-            Fault::KillZone => "kill-zone",
-            Fault::KillNode => "kill-node",
-            Fault::KillEngine => "kill-engine",
-            Fault::PauseZone => "pause-zone",
-            Fault::PauseNode => "pause-node",
+            InjectedZoneFault::KillZone => "kill-zone",
+            InjectedZoneFault::KillNode => "kill-node",
+            InjectedZoneFault::KillEngine => "kill-engine",
+            InjectedZoneFault::PauseZone => "pause-zone",
+            InjectedZoneFault::PauseNode => "pause-node",
         }
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for InjectedZoneFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
 }
 
-impl std::str::FromStr for Fault {
+impl std::str::FromStr for InjectedZoneFault {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<Fault, String> {
-        Fault::ALL
+    fn from_str(text: &str) -> Result<InjectedZoneFault, String> {
+        InjectedZoneFault::ALL
             .into_iter()
             .find(|fault| fault.as_str() == text)
             .ok_or_else(|| {
                 format!(
                     "`{text}` is not a known fault: use one of {}",
-                    Fault::ALL.map(Fault::as_str).join(", ")
+                    InjectedZoneFault::ALL
+                        .map(InjectedZoneFault::as_str)
+                        .join(", ")
                 )
             })
     }
 }
 
 /// Carries faults out in a live region.
-pub trait FaultTarget: Send + Sync {
+pub trait DrillFaultInjector: Send + Sync {
     /// Injects the fault in a zone, and returns once it is in effect. `instance` selects the engine or node of the zone, if the
     /// fault hits only one.
     fn inject<'a>(
         &'a self,
-        fault: Fault,
+        fault: InjectedZoneFault,
         zone: &'a ZoneName,
         instance: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>>;
 
-    /// Heals the fault: restarts killed processes, and resumes stopped ones. Not called for [`Fault::KillEngine`], which the region
+    /// Heals the fault: restarts killed processes, and resumes stopped ones. Not called for [`InjectedZoneFault::KillEngine`], which the region
     /// heals itself.
     fn heal<'a>(
         &'a self,
-        fault: Fault,
+        fault: InjectedZoneFault,
         zone: &'a ZoneName,
         instance: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>>;

@@ -1,48 +1,50 @@
 //! Break a live region under load and give a verdict.
 //!
 //! Owns the workload, the order of a drill and its verdict. Must not know how a region is built or how a zone is
-//! killed: whoever runs a drill brings a [`DrillRegion`] and a [`FaultTarget`].
+//! killed: whoever runs a drill brings a [`DrillRegion`] and a [`DrillFaultInjector`].
 
+mod auto_scaling;
+mod database_target;
 mod dynamodb;
 mod false_failover;
 mod fault;
-mod global;
+mod global_table;
 mod lost_region;
-mod memcached;
+mod memcached_ledger;
 mod multi_az;
-mod mysql;
-mod postgres;
+mod mysql_ledger;
+mod postgres_ledger;
 mod prove;
 mod redis_ledger;
 mod region;
-mod scaling;
-mod target;
 mod verdict;
 mod workload;
 
+pub use auto_scaling::{AutoScalingVerdict, run_scaling};
+pub use database_target::{DatabaseTarget, DrillEngine};
 pub use dynamodb::{
-    CallOutcome, DrillTable, DynamoDbDrill, DynamoDbVerdict, ReadConsistency, run_dynamodb,
+    CallOutcome, DrillTable, DynamoDbDrillConfig, DynamoDbVerdict, ReadConsistency, run_dynamodb,
 };
 pub use false_failover::{
-    FalseFailoverRegion, FalseFailoverVerdict, PolledResource, PolledSqlTable, RequestOutcomes,
+    FalseFailoverRegion, FalseFailoverVerdict, PolledResource, PolledSqlTable, RequestTally,
     run_calm,
 };
-pub use fault::{Fault, FaultTarget};
-pub use global::{DrillGlobalTable, GlobalDrill, GlobalVerdict, run_global};
-pub use lost_region::{DrillRegions, RegionLossVerdict, run_lost_region};
-pub use memcached::MemcachedLedger;
-pub use multi_az::{MultiAzDrill, run_multi_az};
-pub use mysql::MysqlLedger;
-pub use postgres::PostgresLedger;
+pub use fault::{DrillFaultInjector, InjectedZoneFault};
+pub use global_table::{DrillGlobalTable, GlobalTableDrillConfig, GlobalTableVerdict, run_global};
+pub use lost_region::{RegionLossTarget, RegionLossVerdict, run_lost_region};
+pub use memcached_ledger::MemcachedLedger;
+pub use multi_az::{MultiAzDrillConfig, run_multi_az};
+pub use mysql_ledger::MysqlLedger;
+pub use postgres_ledger::PostgresLedger;
 pub use prove::{
-    AllowedDataLoss, COLUMNS, FaultTrial, ProbeTarget, ProveResults, Scenario,
-    ScenarioMeasurements, ScenarioReport, ScenarioVerdict, ServiceGuarantees, WriteAvailability,
+    AllowedDataLoss, COLUMNS, FaultTrialScenarios, ProbeTarget, ProveResults, ProveScenario,
+    ScenarioMeasurements, ScenarioReport, ScenarioVerdict, ServiceGuarantees,
+    WriteAvailabilityGuarantee,
 };
 pub use redis_ledger::RedisLedger;
-pub use region::{BoxedFuture, DrillEvent, DrillInstance, DrillRegion, InstanceState};
-pub use scaling::{ScalingVerdict, run_scaling};
-pub use target::{DatabaseTarget, DrillEngine};
-pub use verdict::{DrillVerdict, EXIT_BROKEN, EXIT_KEPT, EXIT_NOT_RUN};
+pub use region::{BoxedFuture, DrillInstance, DrillRegion, InstanceEvent, ObservedInstanceState};
+pub use verdict::{EXIT_BROKEN, EXIT_KEPT, EXIT_NOT_RUN, MultiAzVerdict};
 pub use workload::{
-    ReadSession, ReadableLedger, Workload, WorkloadConfig, WriteLedger, WriteResult, WriteSession,
+    ReadSession, ReadableLedger, RunningWorkload, WorkloadConfig, WriteLedger, WriteResult,
+    WriteSession,
 };

@@ -16,13 +16,13 @@ use quorate_oracle::durability::{DurabilityVerdict, WriteHistory, WriteOutcome, 
 use crate::multi_az::read_back;
 use crate::{
     DatabaseTarget, DrillEngine, DrillInstance, EXIT_BROKEN, EXIT_KEPT, MysqlLedger,
-    PostgresLedger, Workload, WorkloadConfig, WriteLedger,
+    PostgresLedger, RunningWorkload, WorkloadConfig, WriteLedger,
 };
 
 const FIRST_WRITE_WITHIN: Duration = Duration::from_secs(60);
 
 /// The two live regions of the region-loss drill.
-pub trait DrillRegions {
+pub trait RegionLossTarget {
     /// Creates a DB instance in the first region and its read replica in the second, and waits until both are available.
     fn create(&self) -> impl Future<Output = anyhow::Result<(DrillInstance, DatabaseTarget)>>;
 
@@ -125,7 +125,7 @@ impl fmt::Display for RegionLossVerdict {
 /// # Errors
 /// If the instances cannot be created, written or read, or the replica cannot be promoted.
 pub async fn run_lost_region(
-    regions: &impl DrillRegions,
+    regions: &impl RegionLossTarget,
     clients: u32,
     lasts: Duration,
     on_progress: &(dyn Fn(u64, &str) + Send + Sync),
@@ -145,7 +145,7 @@ pub async fn run_lost_region(
         clients,
         ..WorkloadConfig::default()
     };
-    let workload = Workload::start(&ledger, config);
+    let workload = RunningWorkload::start(&ledger, config);
     let began = tokio::time::Instant::now();
     let note = |line: &str| {
         let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -163,7 +163,7 @@ pub async fn run_lost_region(
     let promotion = async {
         regions.promote().await?;
         let rows = read_back(promoted.as_ref()).await?;
-        let writes = Workload::start(&promoted, config)
+        let writes = RunningWorkload::start(&promoted, config)
             .acknowledged_since(0, FIRST_WRITE_WITHIN)
             .await;
         ensure!(writes, "the promoted replica takes no writes");

@@ -11,13 +11,13 @@ use quorate_oracle::WriteId;
 use quorate_oracle::durability::check_ledger;
 use tokio::time::Instant;
 
-use crate::fault::{Fault, FaultTarget};
-use crate::mysql::MysqlLedger;
-use crate::postgres::PostgresLedger;
-use crate::region::{DrillInstance, DrillRegion, InstanceState};
-use crate::target::DrillEngine;
-use crate::verdict::{DrillVerdict, FaultTimes};
-use crate::workload::{Workload, WorkloadConfig, WriteLedger};
+use crate::database_target::DrillEngine;
+use crate::fault::{DrillFaultInjector, InjectedZoneFault};
+use crate::mysql_ledger::MysqlLedger;
+use crate::postgres_ledger::PostgresLedger;
+use crate::region::{DrillInstance, DrillRegion, ObservedInstanceState};
+use crate::verdict::{DrillPhaseTimes, MultiAzVerdict};
+use crate::workload::{RunningWorkload, WorkloadConfig, WriteLedger};
 use timeline::DrillTimeline;
 
 /// Interval for polling the instance.
@@ -29,9 +29,9 @@ const READ_WITHIN: Duration = Duration::from_secs(120);
 
 /// The Multi-AZ drill's fault, load and timeouts. The limits end a drill that hangs; they are no verdict.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MultiAzDrill {
+pub struct MultiAzDrillConfig {
     /// The fault that the Multi-AZ drill injects.
-    pub fault: Fault,
+    pub fault: InjectedZoneFault,
     /// The configuration of the clients that write during the drill.
     pub workload: WorkloadConfig,
     /// How long clients write without a fault, both before it is injected and at the drill's end.
@@ -46,10 +46,10 @@ pub struct MultiAzDrill {
     pub await_standby: bool,
 }
 
-impl Default for MultiAzDrill {
-    fn default() -> MultiAzDrill {
-        MultiAzDrill {
-            fault: Fault::KillZone,
+impl Default for MultiAzDrillConfig {
+    fn default() -> MultiAzDrillConfig {
+        MultiAzDrillConfig {
+            fault: InjectedZoneFault::KillZone,
             workload: WorkloadConfig::default(),
             undisturbed: Duration::from_secs(3),
             away: Duration::from_secs(3),
@@ -67,10 +67,10 @@ impl Default for MultiAzDrill {
 /// could not be read back. Writes that do not come back within the limit are no error but a broken verdict.
 pub async fn run_multi_az(
     region: &dyn DrillRegion,
-    faults: &dyn FaultTarget,
-    drill: &MultiAzDrill,
+    faults: &dyn DrillFaultInjector,
+    drill: &MultiAzDrillConfig,
     on_progress: &(dyn Fn(u64, &str) + Send + Sync),
-) -> anyhow::Result<DrillVerdict> {
+) -> anyhow::Result<MultiAzVerdict> {
     let instance = region
         .instance()
         .await
@@ -98,15 +98,15 @@ pub async fn run_multi_az(
 /// Runs the drill on an instance that is serving, with its standby in sync.
 async fn drill_on(
     region: &dyn DrillRegion,
-    faults: &dyn FaultTarget,
+    faults: &dyn DrillFaultInjector,
     instance: &DrillInstance,
     ledger: Arc<dyn WriteLedger>,
-    drill: &MultiAzDrill,
+    drill: &MultiAzDrillConfig,
     on_progress: &(dyn Fn(u64, &str) + Send + Sync),
-) -> anyhow::Result<DrillVerdict> {
+) -> anyhow::Result<MultiAzVerdict> {
     let id = instance.id.as_str();
     let since = UnixMillis::now();
-    let workload = Workload::start(&ledger, drill.workload);
+    let workload = RunningWorkload::start(&ledger, drill.workload);
     let mut story = DrillTimeline::new(on_progress);
     story.note(
         &workload,
@@ -127,7 +127,7 @@ async fn drill_on(
     if resumed {
         tokio::time::sleep(drill.away).await;
     }
-    if drill.fault != Fault::KillEngine {
+    if drill.fault != InjectedZoneFault::KillEngine {
         faults
             .heal(drill.fault, &zone, id)
             .await
@@ -146,7 +146,7 @@ async fn drill_on(
         story.note(&workload, "the standby is in sync again");
     }
     tokio::time::sleep(drill.undisturbed).await;
-    let fault_times = FaultTimes {
+    let fault_times = DrillPhaseTimes {
         end_us: workload.now_us(),
         ..fault_times
     };
@@ -156,7 +156,7 @@ async fn drill_on(
     let events = region.events(id, since).await.unwrap_or_default();
     story.add_events(since, events);
     let counted = check_ledger(&history, &rows);
-    Ok(DrillVerdict::new(
+    Ok(MultiAzVerdict::new(
         id,
         drill,
         &history,
@@ -167,13 +167,13 @@ async fn drill_on(
 }
 
 async fn inject(
-    faults: &dyn FaultTarget,
-    drill: &MultiAzDrill,
+    faults: &dyn DrillFaultInjector,
+    drill: &MultiAzDrillConfig,
     zone: &ZoneName,
     id: &str,
-    workload: &Workload,
+    workload: &RunningWorkload,
     story: &mut DrillTimeline<'_>,
-) -> anyhow::Result<FaultTimes> {
+) -> anyhow::Result<DrillPhaseTimes> {
     let begun_us = workload.now_us();
     faults
         .inject(drill.fault, zone, id)
@@ -184,7 +184,7 @@ async fn inject(
         begun_us,
         &format!("{} in {zone}, the primary's zone", drill.fault),
     );
-    Ok(FaultTimes {
+    Ok(DrillPhaseTimes {
         begun_us,
         injected_us,
         end_us: injected_us,
@@ -195,9 +195,9 @@ async fn inject(
 async fn await_writes(
     region: &dyn DrillRegion,
     id: &str,
-    drill: &MultiAzDrill,
-    fault_times: FaultTimes,
-    workload: &Workload,
+    drill: &MultiAzDrillConfig,
+    fault_times: DrillPhaseTimes,
+    workload: &RunningWorkload,
     story: &mut DrillTimeline<'_>,
 ) -> bool {
     let watch = async {
@@ -226,8 +226,8 @@ async fn await_steady(
     region: &dyn DrillRegion,
     id: &str,
     within: Duration,
-    mut reported: Option<(&Workload, &mut DrillTimeline<'_>)>,
-) -> anyhow::Result<InstanceState> {
+    mut reported: Option<(&RunningWorkload, &mut DrillTimeline<'_>)>,
+) -> anyhow::Result<ObservedInstanceState> {
     let deadline = Instant::now() + within;
     let mut last;
     loop {

@@ -2,7 +2,7 @@
 
 use quorate_base::{UnixMillis, ZoneName};
 
-use crate::target::{DatabaseTarget, DrillEngine};
+use crate::database_target::{DatabaseTarget, DrillEngine};
 
 pub use quorate_base::BoxedFuture;
 
@@ -19,7 +19,7 @@ pub struct DrillInstance {
 
 /// A snapshot of an instance's state, as the region reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct InstanceState {
+pub struct ObservedInstanceState {
     /// The instance's `DBInstanceStatus`, as in `available`.
     pub status: String,
     /// The zone of the primary, once there is one.
@@ -34,7 +34,7 @@ pub struct InstanceState {
     pub serving: bool,
 }
 
-impl InstanceState {
+impl ObservedInstanceState {
     /// Whether the DB instance serves clients and has a standby in sync, so that it would survive the loss of its primary's zone.
     #[must_use]
     pub fn is_steady(&self) -> bool {
@@ -44,7 +44,7 @@ impl InstanceState {
 
 /// One event that the region reported for the instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DrillEvent {
+pub struct InstanceEvent {
     /// The event's time, by the region's wall clock.
     pub at: UnixMillis,
     /// The event's message.
@@ -58,14 +58,14 @@ pub trait DrillRegion: Send + Sync {
     fn instance(&self) -> BoxedFuture<'_, anyhow::Result<DrillInstance>>;
 
     /// The instance's current state.
-    fn state<'a>(&'a self, id: &'a str) -> BoxedFuture<'a, anyhow::Result<InstanceState>>;
+    fn state<'a>(&'a self, id: &'a str) -> BoxedFuture<'a, anyhow::Result<ObservedInstanceState>>;
 
     /// The instance's events since the time `since`, oldest first.
     fn events<'a>(
         &'a self,
         id: &'a str,
         since: UnixMillis,
-    ) -> BoxedFuture<'a, anyhow::Result<Vec<DrillEvent>>>;
+    ) -> BoxedFuture<'a, anyhow::Result<Vec<InstanceEvent>>>;
 
     /// Deletes the DB instance that `instance` created. Does nothing if that method reused an existing one.
     fn clean_up<'a>(&'a self, id: &'a str) -> BoxedFuture<'a, anyhow::Result<()>>;

@@ -10,8 +10,8 @@ use quorate_oracle::durability::{DurabilityVerdict, WriteHistory};
 use quorate_oracle::write_outages::{first_acknowledged_after, longest_gap};
 use serde::{Deserialize, Serialize};
 
-use crate::fault::Fault;
-use crate::multi_az::MultiAzDrill;
+use crate::fault::InjectedZoneFault;
+use crate::multi_az::MultiAzDrillConfig;
 
 /// The exit status of a drill whose guarantee held.
 pub const EXIT_KEPT: u8 = 0;
@@ -21,11 +21,11 @@ pub const EXIT_BROKEN: u8 = 1;
 pub const EXIT_NOT_RUN: u8 = 2;
 
 /// A callback that receives each line of a drill's timeline as it happens, with its time in milliseconds.
-pub(crate) type OnProgress = dyn Fn(u64, &str) + Send + Sync;
+pub(crate) type TimelineCallback = dyn Fn(u64, &str) + Send + Sync;
 
 /// The times of a drill's phases, counted from when the workload began.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct FaultTimes {
+pub(crate) struct DrillPhaseTimes {
     /// When the fault's injection began. Recovery times are measured from here.
     pub(crate) begun_us: u64,
     /// When the fault was fully in effect. Only writes begun after this prove recovery.
@@ -36,11 +36,11 @@ pub(crate) struct FaultTimes {
 
 /// The result of a Multi-AZ drill. Times are milliseconds since the clients started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DrillVerdict {
+pub struct MultiAzVerdict {
     /// The identifier of the database that the drill ran against.
     pub instance: String,
     /// The injected fault.
-    pub fault: Fault,
+    pub fault: InjectedZoneFault,
     /// How many clients wrote.
     pub clients: u32,
     /// Writes that were acknowledged.
@@ -65,24 +65,24 @@ pub struct DrillVerdict {
     pub ledger: DurabilityVerdict,
 }
 
-impl DrillVerdict {
+impl MultiAzVerdict {
     /// Builds a Multi-AZ drill's result from its clients' writes, the check of those writes, and its timeline.
     #[must_use]
     pub(crate) fn new(
         instance: &str,
-        drill: &MultiAzDrill,
+        drill: &MultiAzDrillConfig,
         history: &WriteHistory,
         ledger: DurabilityVerdict,
-        fault_times: FaultTimes,
+        fault_times: DrillPhaseTimes,
         timeline: Vec<(u64, String)>,
-    ) -> DrillVerdict {
+    ) -> MultiAzVerdict {
         let first = first_acknowledged_after(history, fault_times.injected_us);
         let gap = longest_gap(
             history,
             fault_times.begun_us,
             fault_times.end_us.max(fault_times.begun_us),
         );
-        DrillVerdict {
+        MultiAzVerdict {
             instance: instance.to_owned(),
             fault: drill.fault,
             clients: drill.workload.clients,
@@ -116,7 +116,7 @@ impl DrillVerdict {
     }
 }
 
-impl fmt::Display for DrillVerdict {
+impl fmt::Display for MultiAzVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
@@ -185,7 +185,7 @@ mod tests {
 
     use super::*;
 
-    fn verdict(rows: &[u64], ends_ms: &[u64]) -> DrillVerdict {
+    fn verdict(rows: &[u64], ends_ms: &[u64]) -> MultiAzVerdict {
         let attempt = |(n, end): (usize, &u64)| WriteAttempt {
             id: WriteId(n as u64),
             start_us: end * 1_000 - 900,
@@ -198,14 +198,14 @@ mod tests {
         let rows: Vec<WriteId> = rows.iter().copied().map(WriteId).collect();
         let ledger = check_ledger(&history, &rows);
         let timeline = vec![(100, String::from("us-east-1a killed"))];
-        let fault_times = FaultTimes {
+        let fault_times = DrillPhaseTimes {
             begun_us: 100_000,
             injected_us: 100_000,
             end_us: 4_000_000,
         };
-        DrillVerdict::new(
+        MultiAzVerdict::new(
             "orders",
-            &MultiAzDrill::default(),
+            &MultiAzDrillConfig::default(),
             &history,
             ledger,
             fault_times,
@@ -245,7 +245,7 @@ mod tests {
         let verdict = verdict(&[0], &[50]);
         let text = serde_json::to_string(&verdict).unwrap();
         assert_eq!(
-            serde_json::from_str::<DrillVerdict>(&text).unwrap(),
+            serde_json::from_str::<MultiAzVerdict>(&text).unwrap(),
             verdict
         );
     }

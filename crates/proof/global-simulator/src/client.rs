@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use quorate_dynamo_global::{
-    self as protocol, LeaderReplica, ReplicationError, StrongWriteOutcome,
+    self as protocol, PartitionLeaderHandle, ReplicationError, StrongWriteOutcome,
 };
 use quorate_dynamo_lang::{AttributeValue, Item};
-use quorate_dynamo_store::{ItemKey, WriteOp};
-use quorate_oracle::convergence::RegionWrite;
+use quorate_dynamo_store::{HashedItemKey, WriteOp};
+use quorate_oracle::convergence::GlobalTableWrite;
 use quorate_oracle::linearizability::{RegisterOperation, RegisterRequest, RegisterResponse};
 
-use crate::partition_leader::PartitionLeader;
+use crate::partition_leader::SimulatedPartitionLeader;
 use crate::simulation::{ConsistencyMode, InjectedBug, Simulation};
 
 pub(crate) const KEY: &str = "k";
@@ -35,10 +35,10 @@ pub(crate) fn entry_of(item: &Item) -> (String, u64) {
 }
 
 struct ClientRequest {
-    seat: PartitionLeader,
+    seat: SimulatedPartitionLeader,
     name: String,
     item: Item,
-    key: ItemKey,
+    key: HashedItemKey,
 }
 
 pub(crate) async fn work(world: Arc<Simulation>, mode: ConsistencyMode, client: u32) {
@@ -155,7 +155,7 @@ impl ClientRequest {
             }
         };
         let end_us = (answer == RegisterResponse::Done).then(|| world.elapsed_us());
-        let write = RegionWrite {
+        let write = GlobalTableWrite {
             key: self.name.clone(),
             region: member.0.to_string(),
             value,

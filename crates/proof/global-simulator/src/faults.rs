@@ -5,11 +5,11 @@ use std::sync::atomic::Ordering;
 
 use quorate_base::RegionName;
 use quorate_dynamo_global::{
-    LeaderReplica, RegionalReplica, RegionalReplicas, ReplicaLifecycle, TableMembership,
+    PartitionLeaderHandle, RegionalReplica, RegionalReplicas, ReplicaLifecycle, TableMembership,
 };
 use quorate_dynamo_store::{ApplyOutcome, PartitionEffect, PartitionId, RegionalReplicaId};
 
-use crate::replica::RegionReplica;
+use crate::replica::SimulatedRegionReplica;
 use crate::simulation::{ConsistencyMode, Simulation};
 
 const FAULT_MS_MAX: u64 = 3_000;
@@ -89,9 +89,9 @@ fn member(state: ReplicaLifecycle) -> RegionalReplica {
 /// Adds and removes the global table's replicas until the fault phase ends. Returns a replica that remains a member.
 pub(crate) async fn churn_replicas(
     world: Arc<Simulation>,
-    mut home: Arc<RegionReplica>,
+    mut home: Arc<SimulatedRegionReplica>,
     mode: ConsistencyMode,
-) -> Arc<RegionReplica> {
+) -> Arc<SimulatedRegionReplica> {
     world.pause(2_000).await;
     let members = RegionalReplicas::from([(home.id, member(ReplicaLifecycle::Active))]);
     let mut first = TableMembership {
@@ -139,7 +139,7 @@ pub(crate) async fn churn_replicas(
             }
             _ => {
                 // A change of the global table's replicas may start in any region that has learned of the previous change.
-                let agrees = |other: &Arc<RegionReplica>| {
+                let agrees = |other: &Arc<SimulatedRegionReplica>| {
                     other
                         .record()
                         .group

@@ -9,7 +9,7 @@ mod partition_leader;
 mod replica;
 mod run;
 mod simulation;
-mod streams;
+mod stream_checks;
 
 pub use run::{SimulationReport, run};
 pub use simulation::{ConsistencyMode, InjectedBug};

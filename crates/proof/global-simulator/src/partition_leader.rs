@@ -7,14 +7,14 @@ use std::time::Duration;
 use tokio::sync::Notify;
 
 use quorate_dynamo_global::{
-    KeyLatch, LeaderReplica, ReplicationError, ReplicationRequest, Reply, deliver,
+    KeyLatch, PartitionLeaderHandle, PeerRegionReply, ReplicationError, ReplicationRequest, deliver,
 };
 use quorate_dynamo_store::{
-    ApplyOutcome, GlobalTableEffect, HybridTime, ItemKey, Partition, PartitionEffect,
+    ApplyOutcome, GlobalTableEffect, HashedItemKey, HybridTime, Partition, PartitionEffect,
     RegionalReplicaId,
 };
 
-use crate::replica::RegionReplica;
+use crate::replica::SimulatedRegionReplica;
 use crate::simulation::InjectedBug;
 
 pub(crate) struct PartitionLog {
@@ -24,13 +24,13 @@ pub(crate) struct PartitionLog {
 }
 
 #[derive(Clone)]
-pub(crate) struct PartitionLeader {
-    pub(crate) replica: Arc<RegionReplica>,
+pub(crate) struct SimulatedPartitionLeader {
+    pub(crate) replica: Arc<SimulatedRegionReplica>,
     pub(crate) log: Arc<PartitionLog>,
     pub(crate) term: u64,
 }
 
-impl PartitionLeader {
+impl SimulatedPartitionLeader {
     pub(crate) fn apply(&self, effect: &[u8]) -> ApplyOutcome {
         let outcomes = self
             .log
@@ -74,7 +74,7 @@ impl PartitionLeader {
     }
 }
 
-impl LeaderReplica for PartitionLeader {
+impl PartitionLeaderHandle for SimulatedPartitionLeader {
     fn partition(&self) -> &Partition {
         &self.log.partition
     }
@@ -106,7 +106,7 @@ impl LeaderReplica for PartitionLeader {
             .ok_or_else(|| ReplicationError::unavailable("another replica leads"))
     }
 
-    async fn hold(&self, keys: &[ItemKey]) -> Result<KeyLatch, ReplicationError> {
+    async fn hold(&self, keys: &[HashedItemKey]) -> Result<KeyLatch, ReplicationError> {
         Ok(KeyLatch {
             term: self.term,
             latch: self.partition().latch(keys).await?,
@@ -126,7 +126,7 @@ impl LeaderReplica for PartitionLeader {
         &self,
         to: RegionalReplicaId,
         ask: &ReplicationRequest,
-    ) -> Result<Reply, ReplicationError> {
+    ) -> Result<PeerRegionReply, ReplicationError> {
         let world = self.replica.world.clone();
         let from = self.replica.id;
         let mut ask = ask.clone();

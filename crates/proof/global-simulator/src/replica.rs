@@ -7,50 +7,50 @@ use std::sync::{Arc, Mutex, Weak};
 use tokio::sync::Notify;
 
 use quorate_dynamo_global::{
-    self as protocol, GossipIo, GossipPollResult, GossipState, PartitionRouter, ProgressRequest,
-    RegionalReplicas, ReplicaLifecycle, ReplicationError, ReplicationProgress, ReplicationRequest,
-    Reply, SendProgress, TableMembership,
+    self as protocol, GossipIo, GossipPollResult, GossipState, OutboundReplicationProgress,
+    PartitionRouter, PeerRegionReply, RegionalReplicas, ReplicaLifecycle, ReplicationError,
+    ReplicationRequest, ReplicationSyncParameters, SendProgressByPeer, TableMembership,
 };
 use quorate_dynamo_lang::{KeySchema, ScalarType};
 use quorate_dynamo_store::{
-    HashRange, HybridTime, Partition, PartitionId, PartitionKind, PartitionSpec, RegionalReplicaId,
-    StoredTableId,
+    HashRange, HybridTime, Partition, PartitionId, PartitionOwnerKind, PartitionSpec,
+    RegionalReplicaId, StoredTableId,
 };
 
 use crate::client::KEY;
-use crate::partition_leader::{PartitionLeader, PartitionLog};
+use crate::partition_leader::{PartitionLog, SimulatedPartitionLeader};
 use crate::simulation::{InjectedBug, Simulation, held};
-use crate::streams;
+use crate::stream_checks;
 
 #[derive(Clone)]
-pub(crate) struct ReplicaRecord {
+pub(crate) struct ReplicaCatalogRecord {
     revision: u64,
     /// The global table's membership; none while the table exists only in this region.
     pub(crate) group: Option<TableMembership>,
     pub(crate) serves: bool,
 }
 
-pub(crate) struct RegionReplica {
-    this: Weak<RegionReplica>,
+pub(crate) struct SimulatedRegionReplica {
+    this: Weak<SimulatedRegionReplica>,
     pub(crate) world: Arc<Simulation>,
     pub(crate) id: RegionalReplicaId,
     pub(crate) ahead_ms: AtomicU64,
-    record: Mutex<ReplicaRecord>,
+    record: Mutex<ReplicaCatalogRecord>,
     logs: Mutex<Vec<Arc<PartitionLog>>>,
 }
 
-impl RegionReplica {
+impl SimulatedRegionReplica {
     pub(crate) fn start(
         world: &Arc<Simulation>,
         id: RegionalReplicaId,
         group: Option<TableMembership>,
-    ) -> Arc<RegionReplica> {
-        let replica = Arc::new_cyclic(|this| RegionReplica {
+    ) -> Arc<SimulatedRegionReplica> {
+        let replica = Arc::new_cyclic(|this| SimulatedRegionReplica {
             this: this.clone(),
             world: world.clone(),
             id,
             ahead_ms: AtomicU64::new(world.pick(&[0, world.skew_ms])),
-            record: Mutex::new(ReplicaRecord {
+            record: Mutex::new(ReplicaCatalogRecord {
                 revision: 1,
                 serves: group.is_none(),
                 group,
@@ -64,7 +64,7 @@ impl RegionReplica {
             local_indexes: Vec::new(),
             global_indexes: Vec::new(),
             ttl_attribute: None,
-            kind: PartitionKind::Base,
+            kind: PartitionOwnerKind::Base,
         };
         replica.host(
             world
@@ -72,7 +72,7 @@ impl RegionReplica {
                 .create(PartitionId(world.number()), spec)
                 .expect("the store works"),
         );
-        streams::open(&replica.seat_at(0));
+        stream_checks::open(&replica.seat_at(0));
         world.state().replicas.insert(id, replica.clone());
         tokio::spawn(replica.clone().make_rounds());
         replica
@@ -100,8 +100,11 @@ impl RegionReplica {
         });
         tokio::spawn(async move {
             while sender.exists() {
-                let _ = protocol::replicate_and_purge(&sender.seat(&log), &SendProgress::default())
-                    .await;
+                let _ = protocol::replicate_and_purge(
+                    &sender.seat(&log),
+                    &SendProgressByPeer::default(),
+                )
+                .await;
                 sender.world.pause(200).await;
             }
         });
@@ -130,7 +133,7 @@ impl RegionReplica {
         self.world.elapsed_us() / 1_000 + self.ahead_ms.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn record(&self) -> ReplicaRecord {
+    pub(crate) fn record(&self) -> ReplicaCatalogRecord {
         held(&self.record).clone()
     }
 
@@ -144,30 +147,30 @@ impl RegionReplica {
         record.group = group;
     }
 
-    fn word(&self) -> ProgressRequest {
-        let ReplicaRecord {
+    fn word(&self) -> ReplicationSyncParameters {
+        let ReplicaCatalogRecord {
             revision, group, ..
         } = self.record();
-        ProgressRequest {
+        ReplicationSyncParameters {
             revision,
             plan: group.map(|group| group.plan()).unwrap_or_default(),
-            ..ProgressRequest::default()
+            ..ReplicationSyncParameters::default()
         }
     }
 
-    fn seat(&self, log: &Arc<PartitionLog>) -> PartitionLeader {
-        PartitionLeader {
+    fn seat(&self, log: &Arc<PartitionLog>) -> SimulatedPartitionLeader {
+        SimulatedPartitionLeader {
             replica: self.this.upgrade().expect("it is in use"),
             log: log.clone(),
             term: log.term.load(Ordering::Relaxed),
         }
     }
 
-    pub(crate) fn seats(&self) -> Vec<PartitionLeader> {
+    pub(crate) fn seats(&self) -> Vec<SimulatedPartitionLeader> {
         held(&self.logs).iter().map(|log| self.seat(log)).collect()
     }
 
-    pub(crate) fn seat_at(&self, position: u64) -> PartitionLeader {
+    pub(crate) fn seat_at(&self, position: u64) -> SimulatedPartitionLeader {
         self.seats()
             .into_iter()
             .find(|seat| seat.log.partition.spec().range.contains(position))
@@ -175,7 +178,7 @@ impl RegionReplica {
     }
 }
 
-impl PartitionRouter for RegionReplica {
+impl PartitionRouter for SimulatedRegionReplica {
     fn partition_at(&self, position: u64) -> Option<PartitionId> {
         (!self.world.should_inject_fault(10)).then(|| self.seat_at(position).log.partition.id())
     }
@@ -185,22 +188,22 @@ impl PartitionRouter for RegionReplica {
         position: u64,
         from: RegionalReplicaId,
         ask: ReplicationRequest,
-    ) -> Result<Reply, ReplicationError> {
+    ) -> Result<PeerRegionReply, ReplicationError> {
         protocol::answer(&self.seat_at(position), from, ask).await
     }
 
     async fn standing_at(
         &self,
         position: u64,
-        word: &ProgressRequest,
-    ) -> Result<(ReplicationProgress, u64), ReplicationError> {
+        word: &ReplicationSyncParameters,
+    ) -> Result<(OutboundReplicationProgress, u64), ReplicationError> {
         let seat = self.seat_at(position);
         self.world.pause(10).await;
         protocol::partition_progress(&seat, position, word).await
     }
 }
 
-impl GossipIo for RegionReplica {
+impl GossipIo for SimulatedRegionReplica {
     async fn merge(&self, members: &RegionalReplicas) -> Result<TableMembership, ReplicationError> {
         self.world.pause(10).await;
         let mut group = self
@@ -226,7 +229,7 @@ impl GossipIo for RegionReplica {
         let work = move || async move {
             let create = || {
                 (reported.here().state == ReplicaLifecycle::Creating)
-                    .then(|| RegionReplica::start(&world, peer, Some(reported.clone())))
+                    .then(|| SimulatedRegionReplica::start(&world, peer, Some(reported.clone())))
             };
             let Some(there) = world
                 .replica(peer)
@@ -251,7 +254,7 @@ impl GossipIo for RegionReplica {
         &self,
         clock: HybridTime,
         horizon: HybridTime,
-    ) -> Result<ReplicationProgress, ReplicationError> {
+    ) -> Result<OutboundReplicationProgress, ReplicationError> {
         let horizon = if self.world.flaw == Some(InjectedBug::MarkDroppedEarly)
             && horizon > HybridTime::default()
         {
@@ -261,7 +264,7 @@ impl GossipIo for RegionReplica {
         };
         protocol::table_progress(
             self,
-            &ProgressRequest {
+            &ReplicationSyncParameters {
                 clock,
                 horizon,
                 ..self.word()

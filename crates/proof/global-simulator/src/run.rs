@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use quorate_dynamo_global::LeaderReplica;
+use quorate_dynamo_global::PartitionLeaderHandle;
 use quorate_dynamo_store::{
-    GlobalReplicationState, IndexRef, PageReadOptions, PartitionStore, RegionalReplicaId, ScanPlan,
-    StoreLimits,
+    GlobalReplicationState, PageReadOptions, PartitionStore, ReadIndexSelector, RegionalReplicaId,
+    ScanPageRequest, StoreLimits,
 };
 use quorate_oracle::convergence::{
-    ConvergenceVerdict, RegionItems, RegionWrite, check_convergence,
+    ConvergenceVerdict, GlobalTableWrite, RegionItems, check_convergence,
 };
 use quorate_oracle::linearizability::{LinearizabilityVerdict, check_linearizability};
 
-use crate::replica::RegionReplica;
+use crate::replica::SimulatedRegionReplica;
 use crate::simulation::{ConsistencyMode, InjectedBug, Simulation};
-use crate::{client, faults, streams};
+use crate::{client, faults, stream_checks};
 
 const FAULTS: usize = 30;
 const CLIENTS: u32 = 4;
@@ -73,7 +73,7 @@ pub fn run(seed: u64, mode: ConsistencyMode, flaw: Option<InjectedBug>) -> Simul
         .expect("a runtime starts");
     runtime.block_on(async {
         let world = Simulation::new(seed, store, flaw);
-        let first = RegionReplica::start(&world, RegionalReplicaId(world.number()), None);
+        let first = SimulatedRegionReplica::start(&world, RegionalReplicaId(world.number()), None);
         let owner = tokio::spawn(faults::churn_replicas(world.clone(), first, mode));
         let mut tasks: Vec<_> = (0..CLIENTS)
             .map(|number| tokio::spawn(client::work(world.clone(), mode, number)))
@@ -91,7 +91,7 @@ pub fn run(seed: u64, mode: ConsistencyMode, flaw: Option<InjectedBug>) -> Simul
     })
 }
 
-fn verify(world: &Simulation, home: &Arc<RegionReplica>) -> SimulationReport {
+fn verify(world: &Simulation, home: &Arc<SimulatedRegionReplica>) -> SimulationReport {
     // Take the state out, to break the reference cycle between the simulated world and its table replicas.
     let state = std::mem::take(&mut *world.state());
     let mut members = home
@@ -106,7 +106,7 @@ fn verify(world: &Simulation, home: &Arc<RegionReplica>) -> SimulationReport {
     for (id, replica) in &state.replicas {
         // Skip the stream check if only one replica remains: it has the newest items, and waits for no other region.
         if members.len() > 1 && members.contains(id) {
-            streams.extend(streams::check(replica, &state.agreed));
+            streams.extend(stream_checks::check(replica, &state.agreed));
         }
         if replica
             .record()
@@ -119,11 +119,11 @@ fn verify(world: &Simulation, home: &Arc<RegionReplica>) -> SimulationReport {
             regions.push(items_of(replica, &mut unfinished));
         }
     }
-    let counted = |(member, write): (RegionalReplicaId, RegionWrite)| RegionWrite {
+    let counted = |(member, write): (RegionalReplicaId, GlobalTableWrite)| GlobalTableWrite {
         end_us: write.end_us.filter(|_| !state.given_up.contains(&member)),
         ..write
     };
-    let writes: Vec<RegionWrite> = state.writes.into_iter().map(counted).collect();
+    let writes: Vec<GlobalTableWrite> = state.writes.into_iter().map(counted).collect();
     SimulationReport {
         convergence: check_convergence(&writes, &regions, (world.skew_ms + 1) * 1_000),
         order: check_linearizability(&state.operations),
@@ -134,14 +134,14 @@ fn verify(world: &Simulation, home: &Arc<RegionReplica>) -> SimulationReport {
     }
 }
 
-fn items_of(replica: &RegionReplica, unfinished: &mut Vec<String>) -> RegionItems {
+fn items_of(replica: &SimulatedRegionReplica, unfinished: &mut Vec<String>) -> RegionItems {
     let mut items = RegionItems::new();
     for seat in replica.seats() {
         let partition = seat.partition();
         let range = partition.spec().range;
         let sharing = partition.sharing();
-        let page = partition.scan(&ScanPlan {
-            index: IndexRef::Table,
+        let page = partition.scan(&ScanPageRequest {
+            index: ReadIndexSelector::Table,
             range,
             start: None,
             wanted: PageReadOptions::default(),

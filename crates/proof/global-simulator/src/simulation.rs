@@ -11,10 +11,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use quorate_dynamo_global::ReplicationError;
 use quorate_dynamo_store::{PartitionStore, RegionalReplicaId};
-use quorate_oracle::convergence::RegionWrite;
+use quorate_oracle::convergence::GlobalTableWrite;
 use quorate_oracle::linearizability::RegisterOperation;
 
-use crate::replica::RegionReplica;
+use crate::replica::SimulatedRegionReplica;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum delay of a duplicated request. It exceeds the lifetime of tombstones.
@@ -46,7 +46,7 @@ pub enum InjectedBug {
 
 #[derive(Default)]
 pub(crate) struct SimulationState {
-    pub(crate) replicas: BTreeMap<RegionalReplicaId, Arc<RegionReplica>>,
+    pub(crate) replicas: BTreeMap<RegionalReplicaId, Arc<SimulatedRegionReplica>>,
     /// Directed links that drop every message.
     pub(crate) cuts: BTreeSet<(RegionalReplicaId, RegionalReplicaId)>,
     pub(crate) down: BTreeSet<RegionalReplicaId>,
@@ -54,9 +54,9 @@ pub(crate) struct SimulationState {
     pub(crate) given_up: BTreeSet<RegionalReplicaId>,
     /// Whether the simulation has stopped its faults and its clients.
     pub(crate) is_calm: bool,
-    pub(crate) writes: Vec<(RegionalReplicaId, RegionWrite)>,
+    pub(crate) writes: Vec<(RegionalReplicaId, GlobalTableWrite)>,
     /// The acknowledged writes that a quorum of two regions agreed on, in strongly consistent mode.
-    pub(crate) agreed: Vec<RegionWrite>,
+    pub(crate) agreed: Vec<GlobalTableWrite>,
     pub(crate) operations: Vec<RegisterOperation>,
     pub(crate) conflicts: usize,
     numbers: u64,
@@ -98,7 +98,7 @@ impl Simulation {
         held(&self.state)
     }
 
-    pub(crate) fn replica(&self, id: RegionalReplicaId) -> Option<Arc<RegionReplica>> {
+    pub(crate) fn replica(&self, id: RegionalReplicaId) -> Option<Arc<SimulatedRegionReplica>> {
         self.state().replicas.get(&id).cloned()
     }
 

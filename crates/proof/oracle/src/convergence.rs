@@ -13,7 +13,7 @@ pub type RegionItems = BTreeMap<String, u64>;
 
 /// A write that was, or may have been, made. Times are microseconds on one monotonic clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RegionWrite {
+pub struct GlobalTableWrite {
     /// The key.
     pub key: String,
     /// The region in which the write was made.
@@ -28,8 +28,8 @@ pub struct RegionWrite {
     pub end_us: Option<u64>,
 }
 
-impl RegionWrite {
-    fn surely_beats(&self, other: &RegionWrite, skew_us: u64) -> bool {
+impl GlobalTableWrite {
+    fn surely_beats(&self, other: &GlobalTableWrite, skew_us: u64) -> bool {
         let margin = if self.region == other.region {
             0
         } else {
@@ -69,11 +69,11 @@ impl ConvergenceVerdict {
 /// Checks the regions' final items against the writes. Every key starts absent.
 #[must_use]
 pub fn check_convergence(
-    history: &[RegionWrite],
+    history: &[GlobalTableWrite],
     regions: &[RegionItems],
     skew_us: u64,
 ) -> ConvergenceVerdict {
-    let mut keys: BTreeMap<&String, Vec<&RegionWrite>> = regions
+    let mut keys: BTreeMap<&String, Vec<&GlobalTableWrite>> = regions
         .iter()
         .flat_map(RegionItems::keys)
         .map(|key| (key, Vec::new()))
@@ -123,8 +123,8 @@ pub fn check_convergence(
 mod tests {
     use super::*;
 
-    fn write(region: &str, value: Option<u64>, start_us: u64) -> RegionWrite {
-        RegionWrite {
+    fn write(region: &str, value: Option<u64>, start_us: u64) -> GlobalTableWrite {
+        GlobalTableWrite {
             key: String::from("k"),
             region: region.to_owned(),
             value,
@@ -143,20 +143,20 @@ mod tests {
 
     #[test]
     fn only_a_write_that_is_surely_later_must_win() {
-        let cases: [(RegionWrite, &[Option<u64>]); 6] = [
+        let cases: [(GlobalTableWrite, &[Option<u64>]); 6] = [
             (write("a", Some(2), 5), &[Some(2)]),
             (write("b", Some(2), 5), &[Some(1), Some(2)]),
             (write("b", Some(2), 50), &[Some(2)]),
             (write("b", None, 50), &[None]),
             (
-                RegionWrite {
+                GlobalTableWrite {
                     replaced: Some(1),
                     ..write("b", Some(2), 5)
                 },
                 &[Some(2)],
             ),
             (
-                RegionWrite {
+                GlobalTableWrite {
                     end_us: None,
                     ..write("a", Some(2), 50)
                 },

@@ -3,7 +3,7 @@
 //! Owns what the promises mean, said so precisely that a program can check them. Must not know who ran the
 //! operations: a simulated world, a drill on a live region and a benchmark hand in the same histories.
 
-pub mod bank;
+pub mod bank_invariant;
 pub mod convergence;
 pub mod durability;
 pub mod fencing;

@@ -105,9 +105,11 @@ pub fn check_linearizability(history: &[RegisterOperation]) -> LinearizabilityVe
         };
         verdict.operations += steps.len() as u64;
         match LinearizationSearch::new(&steps).run() {
-            SearchOutcome::Order => {}
-            SearchOutcome::None(at) => verdict.violations.push(operations[steps[at].from].clone()),
-            SearchOutcome::GivenUp => verdict.undecided.push(key.to_owned()),
+            LinearizationOutcome::Order => {}
+            LinearizationOutcome::None(at) => {
+                verdict.violations.push(operations[steps[at].from].clone())
+            }
+            LinearizationOutcome::GivenUp => verdict.undecided.push(key.to_owned()),
         }
     }
     verdict
@@ -231,7 +233,7 @@ fn apply(effect: RegisterEffect, state: Option<u64>) -> Option<Option<u64>> {
     }
 }
 
-enum SearchOutcome {
+enum LinearizationOutcome {
     Order,
     /// No linearization exists. Holds the earliest operation that the longest partial order leaves out.
     None(usize),
@@ -264,13 +266,13 @@ impl LinearizationSearch<'_> {
         }
     }
 
-    fn run(mut self) -> SearchOutcome {
+    fn run(mut self) -> LinearizationOutcome {
         let mut from = 0;
         let mut longest = 0;
         let mut stuck = 0;
         for _ in 0..STEPS_MAX {
             if self.order.len() == self.steps.len() {
-                return SearchOutcome::Order;
+                return LinearizationOutcome::Order;
             }
             if let Some(next) = self.candidate(from) {
                 from = if self.take(next) { 0 } else { next + 1 };
@@ -281,10 +283,10 @@ impl LinearizationSearch<'_> {
             }
             match self.order.pop() {
                 Some((at, before)) => from = self.untake(at, before),
-                None => return SearchOutcome::None(stuck),
+                None => return LinearizationOutcome::None(stuck),
             }
         }
-        SearchOutcome::GivenUp
+        LinearizationOutcome::GivenUp
     }
 
     /// The next operation from index `from` that can be linearized: no pending one ended before it began, and the register's

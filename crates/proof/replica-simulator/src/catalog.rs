@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_dynamo_lang::{KeySchema, ScalarType};
-use quorate_dynamo_store::{HashRange, PartitionKind, PartitionSpec, SplitPlan, StoredTableId};
+use quorate_dynamo_store::{
+    HashRange, PartitionOwnerKind, PartitionSpec, PartitionSplitPoint, StoredTableId,
+};
 
 /// A partition's record in the simulated catalog: its hash range and the nodes of its replicas.
 #[derive(Debug, Clone)]
@@ -22,7 +24,7 @@ pub(crate) struct PartitionPlacement {
     pub(crate) preferred: usize,
     pub(crate) split_off: Option<u64>,
     /// A split of this partition that the controller has decided, but that not all replicas have applied yet.
-    pub(crate) splitting: Option<(SplitPlan, u64)>,
+    pub(crate) splitting: Option<(PartitionSplitPoint, u64)>,
     /// Whether a change of the partition's Raft voters is in progress.
     pub(crate) changing: bool,
 }
@@ -43,7 +45,7 @@ pub(crate) fn spec(range: HashRange) -> PartitionSpec {
         local_indexes: Vec::new(),
         global_indexes: Vec::new(),
         ttl_attribute: None,
-        kind: PartitionKind::Base,
+        kind: PartitionOwnerKind::Base,
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_dynamo_lang::json::read_item;
 use quorate_dynamo_lang::{
-    AttributeValue, Condition, ConditionKind, Item, ParsedUpdate, Placeholders,
+    AttributeValue, Condition, ConditionParameterKind, Item, ParsedUpdate, Placeholders,
 };
 use quorate_dynamo_store::{HashRange, WriteOp};
 use quorate_oracle::linearizability::{RegisterOperation, RegisterRequest, RegisterResponse};
@@ -53,7 +53,7 @@ pub(crate) struct ClientHistory {
 
 /// The state that the simulated clients and controller share: network, catalog, history and leader hints. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct ClientSideState {
+pub(crate) struct SharedClientState {
     pub(crate) stage: SimulationHandle,
     pub(crate) catalog: Arc<Mutex<SimulatedCatalog>>,
     pub(crate) history: Arc<Mutex<ClientHistory>>,
@@ -61,7 +61,7 @@ pub(crate) struct ClientSideState {
 }
 
 /// The final outcome of a request that was retried after each definite failure.
-pub(crate) enum RetriedOutcome {
+pub(crate) enum FinalRequestOutcome {
     Said(NodeResponse),
     NotDone,
     Unknown,
@@ -78,7 +78,7 @@ fn placeholders(name: &str, value: u64) -> Placeholders {
 }
 
 fn condition(expected: Option<u64>) -> Condition {
-    let kind = ConditionKind::Condition;
+    let kind = ConditionParameterKind::Condition;
     let parsed = match expected {
         Some(value) => Condition::parse(kind, "v = :e", &mut placeholders(":e", value)),
         None => {
@@ -111,12 +111,12 @@ pub(crate) fn value_of(item: Option<&Item>) -> Option<u64> {
     }
 }
 
-impl ClientSideState {
+impl SharedClientState {
     pub(crate) fn new(
         stage: SimulationHandle,
         catalog: Arc<Mutex<SimulatedCatalog>>,
-    ) -> ClientSideState {
-        ClientSideState {
+    ) -> SharedClientState {
+        SharedClientState {
             stage,
             catalog,
             history: Arc::default(),
@@ -143,11 +143,11 @@ impl ClientSideState {
         ask: &NodeRequest,
         timeout: Duration,
         rng: &mut ChaCha8Rng,
-    ) -> (usize, RetriedOutcome) {
+    ) -> (usize, FinalRequestOutcome) {
         let hint = self.hints().get(&number).copied();
         let voters: Vec<usize> = match self.catalog().partitions.get(&number) {
             Some(placement) => placement.placed.iter().copied().collect(),
-            None => return (0, RetriedOutcome::NotDone),
+            None => return (0, FinalRequestOutcome::NotDone),
         };
         let any = voters[rng.random_range(0..voters.len())];
         // Some reads ignore the shared leader hint. Otherwise none would ever reach a deposed leader.
@@ -159,17 +159,17 @@ impl ClientSideState {
         let answer = self.stage.ask_from_outside(to, bytes, timeout).await;
         let tried = match answer {
             Ok(bytes) => match postcard::from_bytes(&bytes) {
-                Ok(NodeResponse::NotDone(_)) => RetriedOutcome::NotDone,
-                Ok(NodeResponse::Unknown(_)) | Err(_) => RetriedOutcome::Unknown,
-                Ok(said) => RetriedOutcome::Said(said),
+                Ok(NodeResponse::NotDone(_)) => FinalRequestOutcome::NotDone,
+                Ok(NodeResponse::Unknown(_)) | Err(_) => FinalRequestOutcome::Unknown,
+                Ok(said) => FinalRequestOutcome::Said(said),
             },
-            Err(RpcError::NoAnswer { .. }) => RetriedOutcome::Unknown,
-            Err(_) => RetriedOutcome::NotDone,
+            Err(RpcError::NoAnswer { .. }) => FinalRequestOutcome::Unknown,
+            Err(_) => FinalRequestOutcome::NotDone,
         };
         if strays {
             return (to, tried);
         }
-        if matches!(tried, RetriedOutcome::Said(_)) {
+        if matches!(tried, FinalRequestOutcome::Said(_)) {
             self.hints().insert(number, to);
         } else {
             self.hints().remove(&number);
@@ -183,7 +183,7 @@ impl ClientSideState {
         ask: impl Fn(u64) -> NodeRequest,
         again: bool,
         rng: &mut ChaCha8Rng,
-    ) -> RetriedOutcome {
+    ) -> FinalRequestOutcome {
         let position = spec(HashRange::ALL)
             .item_key(&key_item(key))
             .map_or(0, |key| key.position());
@@ -194,19 +194,19 @@ impl ClientSideState {
             let ask = ask(number);
             let call = self.ask_leader(number, &ask, ANSWER_TIMEOUT, rng);
             match call.await.1 {
-                RetriedOutcome::Said(said) => return RetriedOutcome::Said(said),
-                RetriedOutcome::Unknown if !again => return RetriedOutcome::Unknown,
-                RetriedOutcome::Unknown | RetriedOutcome::NotDone => {}
+                FinalRequestOutcome::Said(said) => return FinalRequestOutcome::Said(said),
+                FinalRequestOutcome::Unknown if !again => return FinalRequestOutcome::Unknown,
+                FinalRequestOutcome::Unknown | FinalRequestOutcome::NotDone => {}
             }
             if self.stage.now_us() > until_us && !again {
-                return RetriedOutcome::NotDone;
+                return FinalRequestOutcome::NotDone;
             }
             let pause = rng.random_range(10..80);
             tokio::time::sleep(Duration::from_millis(pause)).await;
         }
     }
 
-    async fn write(&self, key: &str, write: &WriteOp, rng: &mut ChaCha8Rng) -> RetriedOutcome {
+    async fn write(&self, key: &str, write: &WriteOp, rng: &mut ChaCha8Rng) -> FinalRequestOutcome {
         let ask = |number| NodeRequest::Write(number, Box::new(write.clone()));
         self.tried(key, ask, false, rng).await
     }
@@ -235,12 +235,12 @@ impl ClientSideState {
         let mut history = self.history();
         let (acknowledged, unknown) = history.added.entry(key).or_default();
         match tried {
-            RetriedOutcome::Said(NodeResponse::Written) => {
+            FinalRequestOutcome::Said(NodeResponse::Written) => {
                 *acknowledged += 1;
                 history.acknowledged += 1;
             }
-            RetriedOutcome::NotDone => {}
-            RetriedOutcome::Said(_) | RetriedOutcome::Unknown => *unknown += 1,
+            FinalRequestOutcome::NotDone => {}
+            FinalRequestOutcome::Said(_) | FinalRequestOutcome::Unknown => *unknown += 1,
         }
     }
 
@@ -248,9 +248,9 @@ impl ClientSideState {
         let key = format!("u{client}-{serial}");
         let tried = self.write(&key, &put(&key, serial, None), rng).await;
         let fate = match tried {
-            RetriedOutcome::Said(NodeResponse::Written) => WriteOutcome::Done,
-            RetriedOutcome::NotDone => WriteOutcome::NotDone,
-            RetriedOutcome::Said(_) | RetriedOutcome::Unknown => WriteOutcome::Unknown,
+            FinalRequestOutcome::Said(NodeResponse::Written) => WriteOutcome::Done,
+            FinalRequestOutcome::NotDone => WriteOutcome::NotDone,
+            FinalRequestOutcome::Said(_) | FinalRequestOutcome::Unknown => WriteOutcome::Unknown,
         };
         let mut history = self.history();
         history.acknowledged += u64::from(fate == WriteOutcome::Done);
@@ -280,12 +280,14 @@ impl ClientSideState {
             }
         };
         let answer = match tried {
-            RetriedOutcome::Said(NodeResponse::Written) => RegisterResponse::Done,
-            RetriedOutcome::Said(
+            FinalRequestOutcome::Said(NodeResponse::Written) => RegisterResponse::Done,
+            FinalRequestOutcome::Said(
                 NodeResponse::Item(item) | NodeResponse::ConditionFailed(item),
             ) => RegisterResponse::Found(value_of(item.as_ref())),
-            RetriedOutcome::NotDone => RegisterResponse::Failed,
-            RetriedOutcome::Said(_) | RetriedOutcome::Unknown => RegisterResponse::Unknown,
+            FinalRequestOutcome::NotDone => RegisterResponse::Failed,
+            FinalRequestOutcome::Said(_) | FinalRequestOutcome::Unknown => {
+                RegisterResponse::Unknown
+            }
         };
         self.record(key, client, start_us, action, answer);
     }
@@ -354,7 +356,7 @@ impl ClientSideState {
     async fn read(&self, key: &str, rng: &mut ChaCha8Rng) -> Option<Item> {
         let ask = |number| NodeRequest::Get(number, key_item(key));
         match self.tried(key, ask, true, rng).await {
-            RetriedOutcome::Said(NodeResponse::Item(item)) => item,
+            FinalRequestOutcome::Said(NodeResponse::Item(item)) => item,
             _ => None,
         }
     }

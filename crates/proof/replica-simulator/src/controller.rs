@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use quorate_dynamo_store::SplitPlan;
+use quorate_dynamo_store::PartitionSplitPoint;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::client::{ClientSideState, RetriedOutcome};
+use crate::client::{FinalRequestOutcome, SharedClientState};
 use crate::node_process::{NodeRequest, NodeResponse};
 
 /// The most partitions that the simulated table is split into.
@@ -14,7 +14,7 @@ const PARTITIONS_MAX: usize = 4;
 /// Pause between two attempts at a step of a partition split or a change of voters.
 const PAUSE: Duration = Duration::from_millis(150);
 
-impl ClientSideState {
+impl SharedClientState {
     /// Keeps splitting partitions and changing their Raft voters until it is told to stop. Operations in progress are still
     /// completed.
     pub(crate) async fn control(self, nodes: usize, seed: u64) {
@@ -64,8 +64,10 @@ impl ClientSideState {
         let timeout = Duration::from_secs(2);
         let ask = NodeRequest::Plan(number);
         let call = self.ask_leader(number, &ask, timeout, &mut rng);
-        let (_, RetriedOutcome::Said(NodeResponse::Plan(Some((at, right_items, right_bytes))))) =
-            call.await
+        let (
+            _,
+            FinalRequestOutcome::Said(NodeResponse::Plan(Some((at, right_items, right_bytes)))),
+        ) = call.await
         else {
             return;
         };
@@ -76,7 +78,7 @@ impl ClientSideState {
         let right = {
             let mut catalog = self.catalog();
             let right = catalog.next_number();
-            let plan = SplitPlan {
+            let plan = PartitionSplitPoint {
                 at,
                 right_items,
                 right_bytes,
@@ -129,7 +131,7 @@ impl ClientSideState {
         loop {
             let timeout = Duration::from_secs(8);
             let (by, tried) = self.ask_leader(number, &ask, timeout, &mut rng).await;
-            if matches!(tried, RetriedOutcome::Said(NodeResponse::Done)) {
+            if matches!(tried, FinalRequestOutcome::Said(NodeResponse::Done)) {
                 return self.publish(number, &ask, by);
             }
             tokio::time::sleep(PAUSE).await;

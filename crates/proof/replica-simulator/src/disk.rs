@@ -5,17 +5,17 @@ use std::io;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use quorate_consensus::{LogDisk, LogKeyspace, LogRowChange, LogRows};
+use quorate_consensus::{LogKeyspace, LogRows, SimulatedLogDisk, SimulatedRowChange};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 type DiskRows = BTreeMap<(LogKeyspace, Vec<u8>), Vec<u8>>;
 
-struct DiskState {
+struct SimulatedLogDiskState {
     durable: DiskRows,
     /// All rows written to the simulated disk, synced or not. Reads see these.
     written: DiskRows,
-    unsynced: VecDeque<Vec<LogRowChange>>,
+    unsynced: VecDeque<Vec<SimulatedRowChange>>,
     rng: ChaCha8Rng,
     slow: bool,
     fails: bool,
@@ -24,10 +24,10 @@ struct DiskState {
 
 /// The disk of one node's log; it outlives the node's processes.
 pub(crate) struct SimulatedDisk {
-    state: Mutex<DiskState>,
+    state: Mutex<SimulatedLogDiskState>,
 }
 
-fn put(table: &mut DiskRows, changes: Vec<LogRowChange>) {
+fn put(table: &mut DiskRows, changes: Vec<SimulatedRowChange>) {
     for change in changes {
         let key = (change.space, change.key);
         match change.value {
@@ -41,7 +41,7 @@ impl SimulatedDisk {
     /// Creates a simulated disk. `lies` injects a bug: fsync reports success and persists nothing.
     pub(crate) fn new(seed: u64, lies: bool) -> SimulatedDisk {
         SimulatedDisk {
-            state: Mutex::new(DiskState {
+            state: Mutex::new(SimulatedLogDiskState {
                 durable: DiskRows::new(),
                 written: DiskRows::new(),
                 unsynced: VecDeque::new(),
@@ -53,7 +53,7 @@ impl SimulatedDisk {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, DiskState> {
+    fn state(&self) -> MutexGuard<'_, SimulatedLogDiskState> {
         self.state.lock().expect("no holder panics")
     }
 
@@ -92,7 +92,7 @@ impl SimulatedDisk {
     }
 }
 
-impl LogDisk for SimulatedDisk {
+impl SimulatedLogDisk for SimulatedDisk {
     fn get(&self, space: LogKeyspace, key: &[u8]) -> Option<Vec<u8>> {
         self.state().written.get(&(space, key.to_vec())).cloned()
     }
@@ -107,7 +107,7 @@ impl LogDisk for SimulatedDisk {
             .collect()
     }
 
-    fn write(&self, changes: Vec<LogRowChange>) {
+    fn write(&self, changes: Vec<SimulatedRowChange>) {
         let mut state = self.state();
         put(&mut state.written, changes.clone());
         state.unsynced.push_back(changes);

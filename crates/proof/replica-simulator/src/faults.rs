@@ -2,7 +2,7 @@
 
 use rand::RngExt;
 
-use crate::shared_state::FaultRates;
+use crate::shared_state::NetworkFaultRates;
 use crate::simulation::Simulation;
 
 impl Simulation {
@@ -17,7 +17,7 @@ impl Simulation {
         }
         if self.weather_until_us <= now_us && self.weather_until_us > 0 {
             self.weather_until_us = 0;
-            self.stage.scene().fault_rates = FaultRates::USUAL;
+            self.stage.scene().fault_rates = NetworkFaultRates::USUAL;
         }
         if self.slow_until_us <= now_us && self.slow_until_us > 0 {
             self.slow_until_us = 0;
@@ -76,7 +76,7 @@ impl Simulation {
             9 | 10 => self.isolate(node, now_us + lasts_us),
             11 => {
                 self.stage.note("a storm on the network");
-                self.stage.scene().fault_rates = FaultRates::STORM;
+                self.stage.scene().fault_rates = NetworkFaultRates::STORM;
                 self.weather_until_us = now_us + lasts_us;
             }
             12 => {
@@ -172,7 +172,7 @@ impl Simulation {
         {
             let mut scene = self.stage.scene();
             scene.cut.clear();
-            scene.fault_rates = FaultRates::CALM;
+            scene.fault_rates = NetworkFaultRates::CALM;
         }
         let now_us = self.now_us();
         for node in &mut self.nodes {

@@ -78,14 +78,14 @@ impl AppliedCommandHash {
 
 /// The commands applied at each position of each partition, and the history of leaderships.
 #[derive(Debug, Default)]
-pub(crate) struct ReplicaObservations {
+pub(crate) struct ObservedRaftHistory {
     applied: BTreeMap<(u64, u64), u64>,
     /// All leaderships seen, as (partition, term, node).
     pub(crate) leaderships: BTreeSet<(u64, u64, usize)>,
     pub(crate) snapshots: u64,
 }
 
-impl ReplicaObservations {
+impl ObservedRaftHistory {
     /// Records a replica's count and hash of applied commands, to detect divergence between replicas.
     pub(crate) fn applied(
         &mut self,

@@ -14,19 +14,19 @@ use quorate_consensus::{DurableStateMachine, LoggedCommand};
 use quorate_dynamo_store::PartitionStore;
 
 use crate::injected_bugs::InjectedBugs;
-use crate::invariants::{AppliedCommandHash, ReplicaObservations};
+use crate::invariants::{AppliedCommandHash, ObservedRaftHistory};
 use crate::shared_state::SimulationHandle;
 
 /// A node's on-disk item store; it outlives the node's processes.
-pub(crate) struct ItemsDisk {
+pub(crate) struct PersistentItemStore {
     folder: PathBuf,
     /// The item store's most recently flushed state, which survives a simulated crash.
-    image: Mutex<Option<ItemStoreImage>>,
+    image: Mutex<Option<FlushedStoreCopy>>,
     copies: Mutex<u64>,
     lies: bool,
 }
 
-struct ItemStoreImage {
+struct FlushedStoreCopy {
     folder: PathBuf,
     chains: BTreeMap<u64, AppliedCommandHash>,
 }
@@ -66,9 +66,9 @@ fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-impl ItemsDisk {
-    pub(crate) fn new(folder: PathBuf, lies: bool) -> ItemsDisk {
-        ItemsDisk {
+impl PersistentItemStore {
+    pub(crate) fn new(folder: PathBuf, lies: bool) -> PersistentItemStore {
+        PersistentItemStore {
             folder,
             image: Mutex::default(),
             copies: Mutex::default(),
@@ -104,7 +104,7 @@ impl ItemsDisk {
 pub(crate) struct SimulatedItemStore {
     pub(crate) store: PartitionStore,
     folder: PathBuf,
-    disk: Arc<ItemsDisk>,
+    disk: Arc<PersistentItemStore>,
     chains: Mutex<BTreeMap<u64, AppliedCommandHash>>,
 }
 
@@ -136,7 +136,7 @@ impl SimulatedItemStore {
         }
         let folder = self.disk.next_folder();
         copy_folder(&self.folder, &folder)?;
-        let image = ItemStoreImage {
+        let image = FlushedStoreCopy {
             folder,
             chains: self.chains().clone(),
         };
@@ -149,17 +149,17 @@ impl SimulatedItemStore {
 }
 
 /// A partition's state machine whose applied commands are compared with other replicas' at the same position.
-pub(crate) struct CheckedStateMachine {
+pub(crate) struct DivergenceCheckingMachine {
     pub(crate) machine: Arc<dyn DurableStateMachine>,
     pub(crate) partition: u64,
     pub(crate) node: usize,
     pub(crate) items: Arc<SimulatedItemStore>,
     pub(crate) stage: SimulationHandle,
-    pub(crate) observed: Arc<Mutex<ReplicaObservations>>,
+    pub(crate) observed: Arc<Mutex<ObservedRaftHistory>>,
     pub(crate) rules: InjectedBugs,
 }
 
-impl CheckedStateMachine {
+impl DivergenceCheckingMachine {
     fn set_chain(&self, chain: AppliedCommandHash) {
         let mut observed = self.observed.lock().expect("no holder panics");
         if let Some(breach) = observed.applied(self.partition, self.node, chain) {
@@ -169,7 +169,7 @@ impl CheckedStateMachine {
     }
 }
 
-impl DurableStateMachine for CheckedStateMachine {
+impl DurableStateMachine for DivergenceCheckingMachine {
     fn mark(&self) -> io::Result<Option<Vec<u8>>> {
         self.machine.mark()
     }

@@ -16,6 +16,7 @@ mod client;
 mod controller;
 mod disk;
 mod faults;
+mod final_checks;
 mod injected_bugs;
 mod invariants;
 mod item_store;
@@ -24,7 +25,6 @@ mod randomness;
 mod run;
 mod shared_state;
 mod simulation;
-mod verify;
 
 pub use injected_bugs::InjectedBugs;
 pub use invariants::InvariantViolation;

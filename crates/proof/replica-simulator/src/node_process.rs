@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_consensus::{
-    GroupId, InitialVoters, MultiRaftHost, SimulatedRaftNetwork, SimulatedRpcFuture, Voter,
+    GroupId, InitialVoters, MultiRaftHost, SimulatedRaftNetwork, SimulatedRpcFuture, VoterContact,
 };
 use quorate_dynamo_lang::Item;
-use quorate_dynamo_store::{Partition, PartitionId, SplitPlan, WriteOp};
+use quorate_dynamo_store::{Partition, PartitionId, PartitionSplitPoint, WriteOp};
 use quorate_dynamodb::host::AppliedSplit;
-use quorate_dynamodb::host::simulated::{
-    SimulatedReplicaError, SimulatedWriteOutcome, StandaloneReplica, machine,
+use quorate_dynamodb::host::simulation_replica::{
+    SimulatedReplicaError, SimulatedWriteOutcome, SimulationReplica, machine,
 };
 use quorate_dynamodb::model::PartitionNumber;
 use quorate_region::transport::RpcError;
@@ -21,8 +21,8 @@ use tokio::sync::mpsc;
 
 use crate::catalog::{PartitionPlacement, SimulatedCatalog, spec};
 use crate::injected_bugs::InjectedBugs;
-use crate::invariants::{InvariantViolation, ReplicaObservations};
-use crate::item_store::{CheckedStateMachine, SimulatedItemStore};
+use crate::invariants::{InvariantViolation, ObservedRaftHistory};
+use crate::item_store::{DivergenceCheckingMachine, SimulatedItemStore};
 use crate::shared_state::{SimulationHandle, node_id, voter};
 
 /// Interval for polling the catalog.
@@ -74,7 +74,12 @@ pub(crate) struct NetworkEndpoint {
 }
 
 impl SimulatedRaftNetwork for NetworkEndpoint {
-    fn carry(&self, to: &Voter, method: &'static str, question: Vec<u8>) -> SimulatedRpcFuture {
+    fn carry(
+        &self,
+        to: &VoterContact,
+        method: &'static str,
+        question: Vec<u8>,
+    ) -> SimulatedRpcFuture {
         let name = to.node.clone();
         let index = (0..crate::shared_state::OUTSIDE).find(|index| node_id(*index) == name);
         let waiting = index.map(|to| self.stage.ask(self.node, to, method, question));
@@ -99,9 +104,9 @@ pub(crate) struct NodeProcess {
     pub(crate) items: Arc<SimulatedItemStore>,
     pub(crate) stage: SimulationHandle,
     pub(crate) catalog: Arc<Mutex<SimulatedCatalog>>,
-    pub(crate) observed: Arc<Mutex<ReplicaObservations>>,
+    pub(crate) observed: Arc<Mutex<ObservedRaftHistory>>,
     pub(crate) rules: InjectedBugs,
-    pub(crate) replicas: Mutex<BTreeMap<u64, StandaloneReplica>>,
+    pub(crate) replicas: Mutex<BTreeMap<u64, SimulationReplica>>,
     pub(crate) splits: mpsc::UnboundedSender<AppliedSplit>,
 }
 
@@ -116,12 +121,12 @@ impl NodeProcess {
         self.catalog.lock().expect("no holder panics")
     }
 
-    pub(crate) fn replica(&self, number: u64) -> Option<StandaloneReplica> {
+    pub(crate) fn replica(&self, number: u64) -> Option<SimulationReplica> {
         let replicas = self.replicas.lock().expect("no holder panics");
         replicas.get(&number).cloned()
     }
 
-    pub(crate) fn replicas(&self) -> Vec<(u64, StandaloneReplica)> {
+    pub(crate) fn replicas(&self) -> Vec<(u64, SimulationReplica)> {
         let replicas = self.replicas.lock().expect("no holder panics");
         replicas.iter().map(|(n, r)| (*n, r.clone())).collect()
     }
@@ -283,7 +288,7 @@ impl NodeProcess {
             self.items.store.clone(),
             self.splits.clone(),
         );
-        let watched = Arc::new(CheckedStateMachine {
+        let watched = Arc::new(DivergenceCheckingMachine {
             machine: inner,
             partition: number,
             node: self.node,
@@ -313,7 +318,7 @@ impl NodeProcess {
             "{}: partition {number} runs ({how}, at {applied})",
             self.node
         ));
-        let replica = StandaloneReplica::new(PartitionNumber(number), partition, group);
+        let replica = SimulationReplica::new(PartitionNumber(number), partition, group);
         let mut replicas = self.replicas.lock().expect("no holder panics");
         replicas.insert(number, replica);
         Ok(())
@@ -366,7 +371,7 @@ impl NodeProcess {
                 Err(refused) => refused.into(),
             },
             NodeRequest::Split(_, (at, right_items, right_bytes), right) => {
-                let plan = SplitPlan {
+                let plan = PartitionSplitPoint {
                     at,
                     right_items,
                     right_bytes,
@@ -390,7 +395,7 @@ impl NodeProcess {
         }
     }
 
-    async fn get(&self, replica: &StandaloneReplica, key: Item) -> NodeResponse {
+    async fn get(&self, replica: &SimulationReplica, key: Item) -> NodeResponse {
         if self.rules.reads_without_permit {
             if !replica.group().leadership().own {
                 return NodeResponse::NotDone(String::from("another leads"));

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_base::NodeId;
-use quorate_consensus::Voter;
+use quorate_consensus::VoterContact;
 use quorate_region::transport::RpcError;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -45,24 +45,24 @@ pub(crate) enum NetworkMessage {
 
 /// The network's fault rates, in thousandths.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct FaultRates {
+pub(crate) struct NetworkFaultRates {
     pub(crate) lost: u32,
     pub(crate) late: u32,
     pub(crate) twice: u32,
 }
 
-impl FaultRates {
-    pub(crate) const CALM: FaultRates = FaultRates {
+impl NetworkFaultRates {
+    pub(crate) const CALM: NetworkFaultRates = NetworkFaultRates {
         lost: 0,
         late: 0,
         twice: 0,
     };
-    pub(crate) const USUAL: FaultRates = FaultRates {
+    pub(crate) const USUAL: NetworkFaultRates = NetworkFaultRates {
         lost: 10,
         late: 25,
         twice: 15,
     };
-    pub(crate) const STORM: FaultRates = FaultRates {
+    pub(crate) const STORM: NetworkFaultRates = NetworkFaultRates {
         lost: 150,
         late: 250,
         twice: 100,
@@ -72,7 +72,7 @@ impl FaultRates {
 /// The simulation's shared mutable state: its time, network faults, event log and violations.
 pub(crate) struct SimulationState {
     pub(crate) now_us: u64,
-    pub(crate) fault_rates: FaultRates,
+    pub(crate) fault_rates: NetworkFaultRates,
     /// The cut network links, as (from, to), each with the number of active faults that cut it.
     pub(crate) cut: BTreeMap<(usize, usize), u32>,
     pub(crate) breaches: Vec<InvariantViolation>,
@@ -231,9 +231,9 @@ pub(crate) fn node_id(index: usize) -> NodeId {
 }
 
 /// A simulated node's identity and address as a Raft voter.
-pub(crate) fn voter(index: usize) -> Voter {
+pub(crate) fn voter(index: usize) -> VoterContact {
     let port = 7_000 + u16::try_from(index).expect("few nodes");
-    Voter {
+    VoterContact {
         node: node_id(index),
         address: ([127, 0, 0, 1], port).into(),
     }
@@ -250,7 +250,7 @@ impl SimulationHandle {
         SimulationHandle {
             scene: Arc::new(Mutex::new(SimulationState {
                 now_us: 0,
-                fault_rates: FaultRates::USUAL,
+                fault_rates: NetworkFaultRates::USUAL,
                 cut: BTreeMap::new(),
                 breaches: Vec::new(),
                 story: Vec::new(),

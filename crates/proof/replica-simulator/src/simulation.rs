@@ -15,11 +15,11 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::catalog::SimulatedCatalog;
-use crate::client::ClientSideState;
+use crate::client::SharedClientState;
 use crate::disk::SimulatedDisk;
 use crate::injected_bugs::InjectedBugs;
-use crate::invariants::{InvariantViolation, ReplicaObservations};
-use crate::item_store::ItemsDisk;
+use crate::invariants::{InvariantViolation, ObservedRaftHistory};
+use crate::item_store::PersistentItemStore;
 use crate::node_process::{NetworkEndpoint, NodeProcess};
 use crate::shared_state::{ASK, NetworkMessage, SimulationHandle, node_id, voter};
 
@@ -28,7 +28,7 @@ const STEP_US: u64 = 2_000;
 const CLIENTS: u32 = 5;
 
 /// A Tokio runtime with its own simulated clock, which may drift from the simulation's true time.
-pub(crate) struct ClockedRuntime {
+pub(crate) struct DriftingClockRuntime {
     pub(crate) runtime: Runtime,
     base: Instant,
     /// The time elapsed on this runtime's own clock.
@@ -38,8 +38,8 @@ pub(crate) struct ClockedRuntime {
     carry: u64,
 }
 
-impl ClockedRuntime {
-    fn new(rate: u64) -> io::Result<ClockedRuntime> {
+impl DriftingClockRuntime {
+    fn new(rate: u64) -> io::Result<DriftingClockRuntime> {
         let runtime = Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
@@ -48,7 +48,7 @@ impl ClockedRuntime {
             let _inside = runtime.enter();
             Instant::now()
         };
-        Ok(ClockedRuntime {
+        Ok(DriftingClockRuntime {
             runtime,
             base,
             own_us: 0,
@@ -92,14 +92,14 @@ impl ClockedRuntime {
 
 /// One incarnation of a node. Its fields drop in this order.
 pub(crate) struct NodeIncarnation {
-    pub(crate) clock: ClockedRuntime,
+    pub(crate) clock: DriftingClockRuntime,
     pub(crate) site: Arc<NodeProcess>,
 }
 
 /// A simulated node, with the disks and other state that survive its crashes.
 pub(crate) struct SimulatedNode {
     pub(crate) disk: Arc<SimulatedDisk>,
-    items: Arc<ItemsDisk>,
+    items: Arc<PersistentItemStore>,
     pub(crate) incarnation: Option<NodeIncarnation>,
     incarnations: u32,
     rate: u64,
@@ -115,10 +115,10 @@ pub(crate) struct Simulation {
     pub(crate) rng: ChaCha8Rng,
     pub(crate) stage: SimulationHandle,
     pub(crate) nodes: Vec<SimulatedNode>,
-    pub(crate) outside: ClientSideState,
-    pub(crate) people: ClockedRuntime,
+    pub(crate) outside: SharedClientState,
+    pub(crate) people: DriftingClockRuntime,
     pub(crate) catalog: Arc<Mutex<SimulatedCatalog>>,
-    pub(crate) observed: Arc<Mutex<ReplicaObservations>>,
+    pub(crate) observed: Arc<Mutex<ObservedRaftHistory>>,
     /// The active network partitions, each with its end time and the two nodes that it separates.
     pub(crate) cuts: Vec<(u64, usize, usize)>,
     pub(crate) next_fault_us: u64,
@@ -153,7 +153,7 @@ impl Simulation {
             let items = folder.path().join(format!("node-{index}"));
             SimulatedNode {
                 disk: Arc::new(SimulatedDisk::new(rng.random(), rules.syncs_lie)),
-                items: Arc::new(ItemsDisk::new(items, rules.flushes_lie)),
+                items: Arc::new(PersistentItemStore::new(items, rules.flushes_lie)),
                 incarnation: None,
                 incarnations: 0,
                 rate,
@@ -171,8 +171,8 @@ impl Simulation {
         let mut world = Simulation {
             rules,
             rng,
-            outside: ClientSideState::new(stage.clone(), catalog.clone()),
-            people: ClockedRuntime::new(1_000)?,
+            outside: SharedClientState::new(stage.clone(), catalog.clone()),
+            people: DriftingClockRuntime::new(1_000)?,
             stage,
             nodes,
             catalog,
@@ -205,7 +205,7 @@ impl Simulation {
         let node = &mut self.nodes[index];
         node.incarnations += 1;
         let incarnation = node.incarnations;
-        let clock = ClockedRuntime::new(node.rate)?;
+        let clock = DriftingClockRuntime::new(node.rate)?;
         let items = node.items.open()?;
         let wire = NetworkEndpoint {
             node: index,

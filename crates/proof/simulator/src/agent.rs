@@ -4,21 +4,21 @@ use std::time::Duration;
 
 use quorate_base::Epoch;
 use quorate_rds::decide::member::{
-    LogLineage, MemberStep, MemberStepInputs, ObservedDataState, ObservedEngineState,
+    FollowedPrimaryId, MemberStep, MemberStepInputs, ObservedDataState, ObservedEngineState,
     UpstreamPrimary, decide_member,
 };
 use quorate_rds::decide::replication_stream::{
-    RecopyState, ReplicationStreamInputs, ReplicationStreamStep, decide_stream,
+    RecopyInputs, RecopyState, RecopyStep, decide_stream,
 };
 use quorate_rds::decide::sync_replication::{
     SyncReplicationInputs, SyncReplicationStep, decide_sync,
 };
-use quorate_rds::model::{DesiredState, MemberState, TopologyRole};
+use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, TopologyRole};
 
 use crate::effects::AgentEffect;
-use crate::engine::{EngineExit, SyncStandby};
-use crate::record::{DatabaseRecord, ID, database, index_of, node_id};
-use crate::record_update::RecordUpdate;
+use crate::engine::{EngineExit, SyncStandbySetting};
+use crate::record::{DatabaseCatalogRecord, ID, database, index_of, node_id};
+use crate::record_update::CatalogRecordUpdate;
 use crate::simulation::{Simulation, SimulationEvent};
 
 /// The agent's polling interval, as in `rds::agent`.
@@ -61,10 +61,10 @@ impl Simulation {
         };
         let effects = match database.topology.role_of(&node_id(node)) {
             _ if self.nodes[node].has_older_disk => {
-                vec![AgentEffect::Change(RecordUpdate::RolledBack)]
+                vec![AgentEffect::Change(CatalogRecordUpdate::RolledBack)]
             }
             _ if self.nodes[node].has_short_log => {
-                vec![AgentEffect::Change(RecordUpdate::ShortLog)]
+                vec![AgentEffect::Change(CatalogRecordUpdate::ShortLog)]
             }
             None => vec![AgentEffect::Newest, AgentEffect::Leave],
             Some(role) => self.effects_of(node, &database, role),
@@ -98,7 +98,7 @@ impl Simulation {
         }
     }
 
-    /// Models `Member::drop_engine`: the agent forgets its database engine.
+    /// Models `TrackedParameter::drop_engine`: the agent forgets its database engine.
     pub(crate) fn forget_engine(&mut self, node: usize) {
         let agent = &mut self.nodes[node].agent;
         agent.engine = None;
@@ -109,7 +109,7 @@ impl Simulation {
     }
 
     /// The node and epoch of the primary that a standby should replicate from, if it is available.
-    fn upstream(database: &DatabaseRecord) -> Option<(usize, UpstreamPrimary)> {
+    fn upstream(database: &DatabaseCatalogRecord) -> Option<(usize, UpstreamPrimary)> {
         let topology = &database.topology;
         let address = topology
             .primary_member()?
@@ -125,7 +125,7 @@ impl Simulation {
     fn facts(
         &self,
         node: usize,
-        database: &DatabaseRecord,
+        database: &DatabaseCatalogRecord,
         role: TopologyRole,
     ) -> MemberStepInputs {
         let topology = &database.topology;
@@ -145,14 +145,14 @@ impl Simulation {
         };
         let leads = role == TopologyRole::Primary;
         MemberStepInputs {
-            desired: DesiredState::Running,
+            desired: DesiredInstanceState::Running,
             leads,
             own: own(topology.epoch),
             is_replica: false,
             ever_served: topology.serving.is_some(),
             primary_down: topology.primary_down,
             in_sync: topology.in_sync,
-            failed: topology.members[&node_id(node)].state == MemberState::Failed,
+            failed: topology.members[&node_id(node)].state == CopyLifecycleState::Failed,
             behind: topology.is_behind(&node_id(node)),
             resumes: topology.resumes,
             upstream: Simulation::upstream(database)
@@ -169,21 +169,23 @@ impl Simulation {
     fn effects_of(
         &mut self,
         node: usize,
-        database: &DatabaseRecord,
+        database: &DatabaseCatalogRecord,
         role: TopologyRole,
     ) -> Vec<AgentEffect> {
         let facts = self.facts(node, database, role);
         let known = database.topology.members[&node_id(node)].address.is_some();
         if facts.engine != ObservedEngineState::Down && !known && !self.rules.write_address_once {
-            return vec![AgentEffect::Change(RecordUpdate::Address)];
+            return vec![AgentEffect::Change(CatalogRecordUpdate::Address)];
         }
         let step = decide_member(&facts);
         let epoch = facts.own.epoch.0;
         let upstream =
             Simulation::upstream(database).map(|(index, facts)| (index, facts.lineage.epoch.0));
-        let building = AgentEffect::Change(RecordUpdate::State(MemberState::Building));
-        let running = AgentEffect::Change(RecordUpdate::State(MemberState::Running));
-        let is_noted = database.topology.members[&node_id(node)].state == MemberState::Running;
+        let building =
+            AgentEffect::Change(CatalogRecordUpdate::State(CopyLifecycleState::Building));
+        let running = AgentEffect::Change(CatalogRecordUpdate::State(CopyLifecycleState::Running));
+        let is_noted =
+            database.topology.members[&node_id(node)].state == CopyLifecycleState::Running;
         match step {
             MemberStep::Supervise if !is_noted => vec![running],
             MemberStep::Supervise if facts.leads => self.supervise_leader(node, database),
@@ -211,7 +213,7 @@ impl Simulation {
                 let index = from.and(upstream).map(|(index, _)| index);
                 vec![
                     AgentEffect::LaunchFollower(index),
-                    AgentEffect::Change(RecordUpdate::Address),
+                    AgentEffect::Change(CatalogRecordUpdate::Address),
                     running,
                 ]
             }
@@ -221,16 +223,17 @@ impl Simulation {
                 AgentEffect::Promote(epoch),
                 AgentEffect::Mark(epoch, true),
             ],
-            MemberStep::ReportDown => vec![AgentEffect::Change(RecordUpdate::Down(epoch))],
+            MemberStep::ReportDown => vec![AgentEffect::Change(CatalogRecordUpdate::Down(epoch))],
             MemberStep::Lost(_) => {
-                let failed = AgentEffect::Change(RecordUpdate::State(MemberState::Failed));
+                let failed =
+                    AgentEffect::Change(CatalogRecordUpdate::State(CopyLifecycleState::Failed));
                 let down = facts
                     .in_sync
-                    .then_some(AgentEffect::Change(RecordUpdate::Down(epoch)));
+                    .then_some(AgentEffect::Change(CatalogRecordUpdate::Down(epoch)));
                 std::iter::once(failed).chain(down).collect()
             }
             MemberStep::Resume => vec![AgentEffect::Mark(epoch, true)],
-            MemberStep::Rebuild => vec![AgentEffect::Change(RecordUpdate::Anew)],
+            MemberStep::Rebuild => vec![AgentEffect::Change(CatalogRecordUpdate::Anew)],
             MemberStep::Found => vec![building],
             MemberStep::Wait(_) | MemberStep::Upgrade => Vec::new(),
         }
@@ -238,17 +241,17 @@ impl Simulation {
 
     fn start_primary(&self, epoch: u64) -> Vec<AgentEffect> {
         let claim = if self.rules.waits_late && !self.rules.trust_first_commits {
-            AgentEffect::Change(RecordUpdate::NotInSync(epoch))
+            AgentEffect::Change(CatalogRecordUpdate::NotInSync(epoch))
         } else if self.rules.start_without_claim {
             AgentEffect::Newest
         } else {
-            AgentEffect::Change(RecordUpdate::Claim)
+            AgentEffect::Change(CatalogRecordUpdate::Claim)
         };
         vec![
             claim,
             AgentEffect::CheckPrimary(epoch),
             AgentEffect::LaunchLeader(epoch),
-            AgentEffect::Change(RecordUpdate::Address),
+            AgentEffect::Change(CatalogRecordUpdate::Address),
         ]
     }
 
@@ -256,7 +259,7 @@ impl Simulation {
         let copy = [
             AgentEffect::Copy(from),
             AgentEffect::StopEngine,
-            AgentEffect::Change(RecordUpdate::Anew),
+            AgentEffect::Change(CatalogRecordUpdate::Anew),
             AgentEffect::TakeFresh(epoch),
         ];
         let first = self
@@ -266,36 +269,40 @@ impl Simulation {
         first.into_iter().chain(copy).collect()
     }
 
-    fn realign(&mut self, database: &DatabaseRecord) -> Vec<AgentEffect> {
+    fn realign(&mut self, database: &DatabaseCatalogRecord) -> Vec<AgentEffect> {
         let Some((from, facts)) = Simulation::upstream(database) else {
             return Vec::new();
         };
         vec![
             AgentEffect::StopEngine,
-            AgentEffect::Change(RecordUpdate::State(MemberState::Building)),
+            AgentEffect::Change(CatalogRecordUpdate::State(CopyLifecycleState::Building)),
             AgentEffect::Rewind(from),
             AgentEffect::Mark(facts.lineage.epoch.0, false),
         ]
     }
 
-    fn supervise_leader(&mut self, node: usize, database: &DatabaseRecord) -> Vec<AgentEffect> {
+    fn supervise_leader(
+        &mut self,
+        node: usize,
+        database: &DatabaseCatalogRecord,
+    ) -> Vec<AgentEffect> {
         let topology = &database.topology;
         let epoch = topology.epoch.0;
         self.nodes[node].agent.engine = self.nodes[node].engine.as_ref().map(|e| e.run);
         if !topology.is_serving() {
-            return vec![AgentEffect::Change(RecordUpdate::Serving(epoch))];
+            return vec![AgentEffect::Change(CatalogRecordUpdate::Serving(epoch))];
         }
         if !topology.is_followable() {
-            return vec![AgentEffect::Change(RecordUpdate::Followable(epoch))];
+            return vec![AgentEffect::Change(CatalogRecordUpdate::Followable(epoch))];
         }
         self.reconcile_sync_standby(node, database)
     }
 
-    /// Decides whether the primary starts or stops waiting for its standby. Models `SyncStandbyTracker::update_view` and `Member::reconcile_sync_standby`.
+    /// Decides whether the primary starts or stops waiting for its standby. Models `SyncStandbyTracker::update_view` and `TrackedParameter::reconcile_sync_standby`.
     fn reconcile_sync_standby(
         &mut self,
         node: usize,
-        database: &DatabaseRecord,
+        database: &DatabaseCatalogRecord,
     ) -> Vec<AgentEffect> {
         let now = self.now;
         let rules = self.rules;
@@ -347,34 +354,36 @@ impl Simulation {
             AgentEffect::Fence(false),
         ];
         let deny = [
-            AgentEffect::Change(RecordUpdate::NotInSync(epoch)),
+            AgentEffect::Change(CatalogRecordUpdate::NotInSync(epoch)),
             AgentEffect::Denied,
         ];
         match (step, standby) {
             (SyncReplicationStep::StartWaiting, Some(standby)) if rules.no_barrier => vec![
                 AgentEffect::Fence(true),
-                AgentEffect::Name(Some(SyncStandby::Standby(standby.0))),
+                AgentEffect::Name(Some(SyncStandbySetting::Standby(standby.0))),
                 AgentEffect::Waits(Some(standby)),
             ],
             (SyncReplicationStep::StartWaiting, Some(standby)) => vec![
                 AgentEffect::Fence(true),
                 AgentEffect::AwaitStream(standby.0),
-                AgentEffect::Name(Some(SyncStandby::Nobody)),
+                AgentEffect::Name(Some(SyncStandbySetting::Nobody)),
                 AgentEffect::AwaitSwitch,
                 AgentEffect::NoteBarrier,
-                AgentEffect::Name(Some(SyncStandby::Standby(standby.0))),
+                AgentEffect::Name(Some(SyncStandbySetting::Standby(standby.0))),
                 AgentEffect::AwaitBarrier(standby.0),
                 AgentEffect::Waits(Some(standby)),
             ],
             (SyncReplicationStep::DeclareInSync, Some(standby))
                 if rules.forget_unknown_declaration =>
             {
-                vec![AgentEffect::Change(RecordUpdate::InSync(epoch, standby))]
+                vec![AgentEffect::Change(CatalogRecordUpdate::InSync(
+                    epoch, standby,
+                ))]
             }
             (SyncReplicationStep::DeclareInSync, Some(standby)) => {
                 vec![
                     AgentEffect::Promised,
-                    AgentEffect::Change(RecordUpdate::InSync(epoch, standby)),
+                    AgentEffect::Change(CatalogRecordUpdate::InSync(epoch, standby)),
                 ]
             }
             (SyncReplicationStep::DeclareNotInSync, _) if rules.stop_before_declaring => {
@@ -386,7 +395,11 @@ impl Simulation {
         }
     }
 
-    fn supervise_follower(&mut self, node: usize, database: &DatabaseRecord) -> Vec<AgentEffect> {
+    fn supervise_follower(
+        &mut self,
+        node: usize,
+        database: &DatabaseCatalogRecord,
+    ) -> Vec<AgentEffect> {
         let now = self.now;
         let upstream = Simulation::upstream(database);
         let state = &mut self.nodes[node];
@@ -406,13 +419,13 @@ impl Simulation {
             return vec![];
         }
         let since = *state.agent.silent_since.get_or_insert(now);
-        let step = decide_stream(ReplicationStreamInputs {
+        let step = decide_stream(RecopyInputs {
             streams,
             has_upstream: upstream.is_some(),
             silent_for: Duration::from_millis(now - since),
             fresh: RecopyState::None,
         });
-        let (ReplicationStreamStep::Copy, Some((from, facts))) = (step, upstream) else {
+        let (RecopyStep::Copy, Some((from, facts))) = (step, upstream) else {
             return Vec::new();
         };
         let mut effects = self.copy_afresh(from, facts.lineage.epoch.0);
@@ -425,8 +438,8 @@ impl Simulation {
 }
 
 /// The lineage of the simulated database at an epoch: the identifier of the replication history that a copy of its data continues.
-fn own(epoch: Epoch) -> LogLineage {
-    LogLineage {
+fn own(epoch: Epoch) -> FollowedPrimaryId {
+    FollowedPrimaryId {
         resource_id: ID.to_owned(),
         epoch,
     }

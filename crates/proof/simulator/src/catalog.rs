@@ -1,12 +1,12 @@
-//! The catalog: the product's `CatalogStore` behind a leader that moves. Raft itself is taken as given: one log, and a
+//! The catalog: the product's `CatalogKeyValueMap` behind a leader that moves. Raft itself is taken as given: one log, and a
 //! proposal that was accepted may be answered late or not at all.
 
 use quorate_base::Revision;
-use quorate_control::{CatalogStore, SessionTable, Txn, TxnOutcome};
+use quorate_control::{CatalogKeyValueMap, SessionTable, Txn, TxnOutcome};
 use tokio::time::Instant;
 
 use crate::node::{CatalogLeaderState, NodeClockTime};
-use crate::record::{DatabaseRecord, ID, NODES, database};
+use crate::record::{DatabaseCatalogRecord, ID, NODES, database};
 use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// How long voters wait for a silent leader before they elect another.
@@ -15,7 +15,7 @@ const ELECTION_TIMEOUT_MS: u64 = 500;
 /// The simulated catalog's committed state, and its Raft leader.
 #[derive(Debug, Default)]
 pub(crate) struct SimulatedCatalog {
-    pub(crate) store: CatalogStore,
+    pub(crate) store: CatalogKeyValueMap,
     pub(crate) leader: Option<usize>,
     pub(crate) term: u64,
     /// Since when the leader has no quorum.
@@ -26,7 +26,7 @@ pub(crate) struct SimulatedCatalog {
 impl Simulation {
     pub(crate) fn found_catalog(&mut self) {
         self.elect(0);
-        let txn = Txn::new().insert(ID, &DatabaseRecord::placed());
+        let txn = Txn::new().insert(ID, &DatabaseCatalogRecord::placed());
         self.apply(&txn);
     }
 
@@ -167,7 +167,7 @@ impl Simulation {
     }
 
     /// Updates a node's view of the catalog, unless the given state is older.
-    pub(crate) fn update_view(&mut self, node: usize, store: CatalogStore) -> bool {
+    pub(crate) fn update_view(&mut self, node: usize, store: CatalogKeyValueMap) -> bool {
         let newer = store.revision() > self.nodes[node].view.revision()
             && !self.nodes[node].is_view_stalled;
         if newer {
@@ -176,13 +176,13 @@ impl Simulation {
         newer
     }
 
-    pub(crate) fn watched(&mut self, node: usize, store: CatalogStore) {
+    pub(crate) fn watched(&mut self, node: usize, store: CatalogKeyValueMap) {
         if self.update_view(node, store) {
             self.wake(node, 1);
         }
     }
 
-    pub(crate) fn gateway_sees(&mut self, store: CatalogStore) {
+    pub(crate) fn gateway_sees(&mut self, store: CatalogKeyValueMap) {
         if store.revision() > self.gateway.revision() {
             self.gateway = store;
         }

@@ -8,9 +8,9 @@ use quorate_rds::decide::placement::{PlacementCandidate, decide_placement};
 use quorate_rds::decide::second_standby::{
     SecondStandbyInputs, SecondStandbyStep, decide_second_standby,
 };
-use quorate_rds::model::{DesiredState, InstanceOperation};
+use quorate_rds::model::{DesiredInstanceState, QueuedInstanceOperation};
 
-use crate::record::{DatabaseRecord, NODES, database, index_of, node_id};
+use crate::record::{DatabaseCatalogRecord, NODES, database, index_of, node_id};
 use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// Interval between the controller's polls.
@@ -79,9 +79,9 @@ impl Simulation {
 
     fn plan_failover(
         &mut self,
-        stored: &StoredRecord<DatabaseRecord>,
+        stored: &StoredRecord<DatabaseCatalogRecord>,
         alive: [bool; NODES],
-    ) -> Option<DatabaseRecord> {
+    ) -> Option<DatabaseCatalogRecord> {
         let database = &stored.record;
         if let Some(node) = database.topology.better_predecessor() {
             let mut record = database.clone();
@@ -93,7 +93,7 @@ impl Simulation {
         let is_alive = |node| alive[index_of(node)];
         let decision = decide_failover(&FailoverInputs {
             topology: &seen,
-            desired: DesiredState::Running,
+            desired: DesiredInstanceState::Running,
             // Ignore a requested failover to a Multi-AZ DB cluster's asynchronous standby, until that has become the synchronous
             // standby.
             order: database.order.as_ref().filter(|_| !database.names_second),
@@ -111,7 +111,7 @@ impl Simulation {
                 record.topology.in_sync |= self.rules.promote_unsynced;
                 let now = UnixMillis(self.now);
                 record.topology.promote(&to, reason, now);
-                if record.order == Some(InstanceOperation::RebootWithFailover) {
+                if record.order == Some(QueuedInstanceOperation::RebootWithFailover) {
                     record.order = None;
                 }
                 record.names_second = false;
@@ -123,9 +123,9 @@ impl Simulation {
     /// Plans the second standby of a Multi-AZ DB cluster. Models `controller::second_standby`.
     fn plan_second(
         &mut self,
-        stored: &StoredRecord<DatabaseRecord>,
+        stored: &StoredRecord<DatabaseCatalogRecord>,
         alive: [bool; NODES],
-    ) -> Option<DatabaseRecord> {
+    ) -> Option<DatabaseCatalogRecord> {
         if !self.rules.two_standbys {
             return None;
         }
@@ -158,10 +158,10 @@ impl Simulation {
 
     fn plan_standby(
         &mut self,
-        stored: &StoredRecord<DatabaseRecord>,
+        stored: &StoredRecord<DatabaseCatalogRecord>,
         alive: [bool; NODES],
         silent_since: [Option<u64>; NODES],
-    ) -> Option<DatabaseRecord> {
+    ) -> Option<DatabaseCatalogRecord> {
         let topology = &stored.record.topology;
         let primary = topology.primary.as_ref()?;
         if topology.in_sync || !topology.is_serving() || topology.is_primary_behind() {

@@ -2,15 +2,15 @@
 
 use quorate_base::Epoch;
 use quorate_rds::decide::replication_stream::{
-    RecopyState, ReplicationStreamInputs, ReplicationStreamStep, STREAM_TIMEOUT, decide_stream,
+    RecopyInputs, RecopyState, RecopyStep, STREAM_TIMEOUT, decide_stream,
 };
 use quorate_rds::model::TopologyRole;
 
 use crate::disk::{CopyMarkerFile, SimulatedWal};
-use crate::engine::{EngineExit, SimulatedEngine, SyncStandby};
+use crate::engine::{EngineExit, SimulatedEngine, SyncStandbySetting};
 use crate::invariants::InvariantViolation;
 use crate::record::{database, node_id};
-use crate::record_update::RecordUpdate;
+use crate::record_update::CatalogRecordUpdate;
 use crate::simulation::{Simulation, SimulationEvent};
 
 /// How long a node's agent waits for its database engine in one action, such as enabling synchronous replication.
@@ -27,7 +27,7 @@ pub(crate) enum AgentEffect {
     HeldUp(u64),
     /// Refreshes the agent's catalog view to the latest committed state.
     Newest,
-    Change(RecordUpdate),
+    Change(CatalogRecordUpdate),
     /// The agent continues only if the latest catalog state says that its node is the primary at this epoch.
     CheckPrimary(u64),
     /// Removes this node's database copy, if the latest catalog state no longer needs it.
@@ -49,7 +49,7 @@ pub(crate) enum AgentEffect {
     LaunchFollower(Option<usize>),
     Promote(u64),
     Fence(bool),
-    Name(Option<SyncStandby>),
+    Name(Option<SyncStandbySetting>),
     AwaitStream(usize),
     AwaitSwitch,
     NoteBarrier,
@@ -114,7 +114,7 @@ impl Simulation {
         agent.turn += 1;
         let named = agent
             .waits_for
-            .map(|(standby, _)| SyncStandby::Standby(standby));
+            .map(|(standby, _)| SyncStandbySetting::Standby(standby));
         if in_barrier {
             self.set_sync_standby(node, named);
         }
@@ -212,20 +212,20 @@ impl Simulation {
         let Some(engine) = &self.nodes[node].engine else {
             return EffectOutcome::Failed;
         };
-        let step = decide_stream(ReplicationStreamInputs {
+        let step = decide_stream(RecopyInputs {
             streams: engine.connection.is_some(),
             has_upstream: engine.upstream.is_some(),
             silent_for: STREAM_TIMEOUT,
             fresh: RecopyState::Whole,
         });
-        if step == ReplicationStreamStep::Take {
+        if step == RecopyStep::Take {
             return EffectOutcome::Next(1);
         }
         self.nodes[node].disk.fresh = None;
         EffectOutcome::Failed
     }
 
-    /// Replaces a standby's data with the fresh copy, like `Member::take_fresh`. Fails if the standby is promotable or was
+    /// Replaces a standby's data with the fresh copy, like `TrackedParameter::take_fresh`. Fails if the standby is promotable or was
     /// promoted.
     fn take_fresh(&mut self, node: usize, epoch: u64) -> EffectOutcome {
         let topology = database(&self.nodes[node].view).map(|d| d.record.topology);
@@ -314,7 +314,7 @@ impl Simulation {
         let standby = topology.standby().filter(|_| topology.in_sync);
         let standby = standby.map(|(id, member)| (crate::record::index_of(id), member.incarnation));
         let mut engine = SimulatedEngine::new(0, true, epoch, None);
-        engine.sync_named = standby.map(|(index, _)| SyncStandby::Standby(index));
+        engine.sync_named = standby.map(|(index, _)| SyncStandbySetting::Standby(index));
         engine.sync = engine.sync_named.filter(|_| !self.rules.waits_late);
         engine.fenced = standby.is_some();
         engine.deadline = self.nodes[node].lease_until.unwrap_or_default();
@@ -322,7 +322,7 @@ impl Simulation {
         let ended = self.launch(node, engine);
         self.nodes[node].agent.waits_for = standby;
         if self.rules.waits_late {
-            let named = standby.map(|(index, _)| SyncStandby::Standby(index));
+            let named = standby.map(|(index, _)| SyncStandbySetting::Standby(index));
             self.set_sync_standby(node, named);
         }
         self.arm_watchdog(node);
@@ -369,7 +369,7 @@ impl Simulation {
     }
 
     /// Sets the simulated engine's synchronous standby. The change takes effect asynchronously, with a configuration reload.
-    fn set_sync_standby(&mut self, node: usize, names: Option<SyncStandby>) {
+    fn set_sync_standby(&mut self, node: usize, names: Option<SyncStandbySetting>) {
         let delay = self.pick(1, 60);
         if let Some(engine) = self.nodes[node].engine.as_mut() {
             engine.sync_named = names;
@@ -406,13 +406,13 @@ impl Simulation {
                     .get(&standby)
                     .is_some_and(|p| p.flushed.is_some()),
             ),
-            AgentEffect::AwaitSwitch => when(engine.sync == Some(SyncStandby::Nobody)),
+            AgentEffect::AwaitSwitch => when(engine.sync == Some(SyncStandbySetting::Nobody)),
             AgentEffect::NoteBarrier => {
                 engine.barrier = data.log.len();
                 EffectOutcome::Next(1)
             }
             AgentEffect::AwaitBarrier(standby) => {
-                let named = engine.sync == Some(SyncStandby::Standby(standby));
+                let named = engine.sync == Some(SyncStandbySetting::Standby(standby));
                 let flushed = engine.peers.get(&standby).and_then(|peer| peer.flushed);
                 when(named && flushed.is_some_and(|at| at >= engine.barrier))
             }

@@ -6,7 +6,7 @@ use crate::node::NodeClockTime;
 
 /// The synchronous standby that commits wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SyncStandby {
+pub(crate) enum SyncStandbySetting {
     /// A nonexistent standby, which makes every commit wait. Naming it is the first phase of safely enabling synchronous
     /// replication.
     Nobody,
@@ -25,7 +25,7 @@ pub(crate) enum EngineExit {
 
 /// A simulated primary's record of one standby or replica that streams its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct StreamingReplica {
+pub(crate) struct ReplicaConnectionState {
     pub(crate) connection: u64,
     /// The follower's last reported flush position; none before its first report.
     pub(crate) flushed: Option<usize>,
@@ -43,12 +43,12 @@ pub(crate) struct SimulatedEngine {
     /// The epoch at which it was started or promoted as leader.
     pub(crate) epoch: u64,
     /// The configured synchronous standby.
-    pub(crate) sync_named: Option<SyncStandby>,
+    pub(crate) sync_named: Option<SyncStandbySetting>,
     /// The synchronous standby in effect, which follows the configuration with a delay.
-    pub(crate) sync: Option<SyncStandby>,
+    pub(crate) sync: Option<SyncStandbySetting>,
     /// The writes that wait for the synchronous standby, keyed by the log position after each.
     pub(crate) waiting: BTreeMap<usize, u64>,
-    pub(crate) peers: BTreeMap<usize, StreamingReplica>,
+    pub(crate) peers: BTreeMap<usize, ReplicaConnectionState>,
     /// The node that this engine replicates from.
     pub(crate) upstream: Option<usize>,
     pub(crate) connection: Option<(u64, u64)>,
@@ -88,8 +88,8 @@ impl SimulatedEngine {
     pub(crate) fn release(&mut self) -> Vec<u64> {
         let upto = match self.sync {
             None => usize::MAX,
-            Some(SyncStandby::Nobody) => return Vec::new(),
-            Some(SyncStandby::Standby(node)) => self
+            Some(SyncStandbySetting::Nobody) => return Vec::new(),
+            Some(SyncStandbySetting::Standby(node)) => self
                 .peers
                 .get(&node)
                 .and_then(|peer| peer.flushed)

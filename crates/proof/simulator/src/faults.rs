@@ -1,7 +1,7 @@
 //! Injects faults and heals them.
 
 use quorate_control::Txn;
-use quorate_rds::model::InstanceOperation;
+use quorate_rds::model::QueuedInstanceOperation;
 
 use crate::engine::EngineExit;
 use crate::node::AgentState;
@@ -203,7 +203,7 @@ impl Simulation {
             return;
         };
         let mut record = stored.record.clone();
-        record.order = Some(InstanceOperation::RebootWithFailover);
+        record.order = Some(QueuedInstanceOperation::RebootWithFailover);
         record.names_second = record.topology.second.is_some() && self.pick(0, 1) == 0;
         let txn = Txn::new().replace(&stored, &record);
         let from = self.region.leader.unwrap_or(0);

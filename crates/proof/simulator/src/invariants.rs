@@ -12,7 +12,7 @@ use quorate_oracle::fencing::{
 use quorate_oracle::promotion::{PromotionSnapshot, PromotionViolation, check_promotion};
 use tokio::time::Instant;
 
-use crate::record::{DatabaseRecord, database, index_of, node_id};
+use crate::record::{DatabaseCatalogRecord, database, index_of, node_id};
 use crate::simulation::{Simulation, SimulationEvent};
 
 /// How many lines of the event trace are kept.
@@ -155,7 +155,7 @@ impl Simulation {
     }
 
     /// Observes a catalog commit, and checks any promotion in it.
-    pub(crate) fn observe_commit(&mut self, before: Option<&DatabaseRecord>) {
+    pub(crate) fn observe_commit(&mut self, before: Option<&DatabaseCatalogRecord>) {
         let Some(after) = database(&self.region.store).map(|stored| stored.record) else {
             return;
         };

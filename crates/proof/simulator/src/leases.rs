@@ -1,7 +1,7 @@
 //! Lease renewals. A node counts its lease from sending the request; the leader counts from receipt, once a quorum has confirmed
 //! it.
 
-use quorate_control::{CatalogStore, NodeStatusReports};
+use quorate_control::{CatalogKeyValueMap, NodeStatusReports};
 
 use crate::engine::EngineExit;
 use crate::node::NodeClockTime;
@@ -71,7 +71,7 @@ impl Simulation {
         }
     }
 
-    pub(crate) fn renewed(&mut self, node: usize, sent: NodeClockTime, store: CatalogStore) {
+    pub(crate) fn renewed(&mut self, node: usize, sent: NodeClockTime, store: CatalogKeyValueMap) {
         self.nodes[node].renewed_at = store.revision();
         self.watched(node, store);
         if self.lags(node) {

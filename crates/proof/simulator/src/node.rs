@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use quorate_base::Revision;
-use quorate_control::{CatalogStore, SessionTable};
+use quorate_control::{CatalogKeyValueMap, SessionTable};
 
 use crate::disk::SimulatedDisk;
 use crate::effects::AgentEffect;
@@ -60,7 +60,7 @@ pub(crate) struct SimulatedNode {
     pub(crate) zone_paused: bool,
     /// The speed of the node's clock, in thousandths of true simulated time.
     pub(crate) rate: u64,
-    pub(crate) view: CatalogStore,
+    pub(crate) view: CatalogKeyValueMap,
     pub(crate) is_view_stalled: bool,
     /// The catalog revision in the last reply to this node's lease renewal.
     pub(crate) renewed_at: Revision,
@@ -86,7 +86,7 @@ impl SimulatedNode {
             process_paused: false,
             zone_paused: false,
             rate,
-            view: CatalogStore::default(),
+            view: CatalogKeyValueMap::default(),
             is_view_stalled: false,
             renewed_at: Revision::default(),
             has_older_disk: false,

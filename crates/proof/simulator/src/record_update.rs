@@ -3,19 +3,21 @@
 use std::net::SocketAddr;
 
 use quorate_base::{Epoch, UnixMillis};
-use quorate_control::{CatalogStore, DiskRollback, RollbackCounter, StoredRecord, Txn, TxnOutcome};
-use quorate_rds::model::{LostCommitsEvidence, MemberState};
+use quorate_control::{
+    CatalogKeyValueMap, DiskRollback, RollbackCounter, StoredRecord, Txn, TxnOutcome,
+};
+use quorate_rds::model::{CopyLifecycleState, LostCommitsEvidence};
 
 use crate::effects::{AgentEffect, PATIENCE_MS};
-use crate::record::{DatabaseRecord, database, node_id};
+use crate::record::{DatabaseCatalogRecord, database, node_id};
 use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// Maximum attempts at a compare-and-set of the catalog record, when other writers keep coming first.
 const CHANGE_ATTEMPTS_MAX: u32 = 16;
 /// A node's update of the database's catalog record, conditional on the version that it read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RecordUpdate {
-    State(MemberState),
+pub(crate) enum CatalogRecordUpdate {
+    State(CopyLifecycleState),
     Address,
     /// Rewrites the catalog record unchanged, so that every pending compare-and-set on an older revision fails.
     Claim,
@@ -33,7 +35,7 @@ pub(crate) enum RecordUpdate {
 
 impl Simulation {
     /// Handles the reply to a linearizable catalog read, by proposing the node's pending update on the state that was read.
-    pub(crate) fn newest(&mut self, node: usize, turn: u64, store: CatalogStore) {
+    pub(crate) fn newest(&mut self, node: usize, turn: u64, store: CatalogKeyValueMap) {
         if self.nodes[node].agent.turn != turn {
             return;
         }
@@ -49,8 +51,8 @@ impl Simulation {
         };
         let record = changed(&stored, node, change, UnixMillis(self.now));
         let insists = match change {
-            RecordUpdate::Claim => true,
-            RecordUpdate::NotInSync(_) => !self.rules.forget_unknown_declaration,
+            CatalogRecordUpdate::Claim => true,
+            CatalogRecordUpdate::NotInSync(_) => !self.rules.forget_unknown_declaration,
             _ => false,
         };
         if record == stored.record && !insists {
@@ -68,7 +70,9 @@ impl Simulation {
             until: 0,
         };
         match (change, self.region.leader) {
-            (RecordUpdate::InSync(_, (standby, _)), Some(_)) if self.should_inject_fault(80) => {
+            (CatalogRecordUpdate::InSync(_, (standby, _)), Some(_))
+                if self.should_inject_fault(80) =>
+            {
                 let late = self.inject_at_sync_declaration(node, standby);
                 self.after(late, SimulationEvent::Propose(proposal));
             }
@@ -87,10 +91,10 @@ impl Simulation {
     fn proceed(&mut self, node: usize) {
         let turn = self.next_turn(node);
         match self.nodes[node].agent.queue.pop_front() {
-            Some(AgentEffect::Change(RecordUpdate::RolledBack)) => {
+            Some(AgentEffect::Change(CatalogRecordUpdate::RolledBack)) => {
                 self.nodes[node].has_older_disk = false
             }
-            Some(AgentEffect::Change(RecordUpdate::ShortLog)) => {
+            Some(AgentEffect::Change(CatalogRecordUpdate::ShortLog)) => {
                 self.nodes[node].has_short_log = false
             }
             _ => {}
@@ -103,7 +107,7 @@ impl Simulation {
         node: usize,
         turn: u64,
         outcome: TxnOutcome,
-        store: CatalogStore,
+        store: CatalogKeyValueMap,
     ) {
         self.update_view(node, store);
         if self.nodes[node].agent.turn != turn {
@@ -123,23 +127,23 @@ impl Simulation {
 
 /// The database's catalog record after applying a node's update to it.
 fn changed(
-    stored: &StoredRecord<DatabaseRecord>,
+    stored: &StoredRecord<DatabaseCatalogRecord>,
     node: usize,
-    change: RecordUpdate,
+    change: CatalogRecordUpdate,
     now: UnixMillis,
-) -> DatabaseRecord {
+) -> DatabaseCatalogRecord {
     let mut record = stored.record.clone();
     let topology = &mut record.topology;
     let own = node_id(node);
     match change {
-        RecordUpdate::State(state) => topology.set_state(&own, state, now),
-        RecordUpdate::Address => {
+        CatalogRecordUpdate::State(state) => topology.set_state(&own, state, now),
+        CatalogRecordUpdate::Address => {
             let port = 5_000 + u16::try_from(node).unwrap_or_default();
             topology.set_address(&own, SocketAddr::from(([127, 0, 0, 1], port)));
         }
-        RecordUpdate::Claim => {}
-        RecordUpdate::ShortLog => topology.fall_behind(&own, LostCommitsEvidence::Log),
-        RecordUpdate::RolledBack => {
+        CatalogRecordUpdate::Claim => {}
+        CatalogRecordUpdate::ShortLog => topology.fall_behind(&own, LostCommitsEvidence::Log),
+        CatalogRecordUpdate::RolledBack => {
             let found = RollbackCounter::default();
             topology.note_rollback(
                 &own,
@@ -149,22 +153,22 @@ fn changed(
                 },
             );
         }
-        RecordUpdate::Anew => {
+        CatalogRecordUpdate::Anew => {
             let present = topology.members.get(&own).map(|m| m.incarnation);
             if let Some(present) = present {
                 topology.begin_incarnation(&own, present, now);
             }
         }
-        RecordUpdate::Serving(epoch) => {
+        CatalogRecordUpdate::Serving(epoch) => {
             topology.serve(&own, Epoch(epoch));
         }
-        RecordUpdate::Followable(epoch) => topology.become_followable(Epoch(epoch)),
-        RecordUpdate::Down(epoch) => topology.report_down(&own, Epoch(epoch)),
-        RecordUpdate::InSync(epoch, (standby, incarnation)) => {
+        CatalogRecordUpdate::Followable(epoch) => topology.become_followable(Epoch(epoch)),
+        CatalogRecordUpdate::Down(epoch) => topology.report_down(&own, Epoch(epoch)),
+        CatalogRecordUpdate::InSync(epoch, (standby, incarnation)) => {
             let boot = (&node_id(standby), incarnation);
             topology.declare_in_sync(&own, Epoch(epoch), boot);
         }
-        RecordUpdate::NotInSync(epoch) => topology.withdraw_in_sync(Epoch(epoch)),
+        CatalogRecordUpdate::NotInSync(epoch) => topology.withdraw_in_sync(Epoch(epoch)),
     }
     record
 }

@@ -1,7 +1,7 @@
 //! Simulates streaming replication between database engines. Connections are numbered, and messages of older connections are
 //! dropped.
 
-use crate::engine::{StreamingReplica, SyncStandby};
+use crate::engine::{ReplicaConnectionState, SyncStandbySetting};
 use crate::record::NODES;
 use crate::simulation::{Simulation, SimulationEvent};
 
@@ -92,7 +92,7 @@ impl Simulation {
             return;
         };
         let run = upstream.run;
-        let peer = StreamingReplica {
+        let peer = ReplicaConnectionState {
             connection,
             flushed: None,
             from: at,
@@ -196,7 +196,7 @@ impl Simulation {
     }
 
     /// Applies a configuration reload, which changes the engine's synchronous standby.
-    pub(crate) fn reload(&mut self, node: usize, run: u64, names: Option<SyncStandby>) {
+    pub(crate) fn reload(&mut self, node: usize, run: u64, names: Option<SyncStandbySetting>) {
         let Some(engine) = self.nodes[node].engine.as_mut().filter(|e| e.run == run) else {
             return;
         };

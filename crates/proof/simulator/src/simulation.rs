@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
-use quorate_control::{CatalogStore, LeaseConfig, Txn, TxnOutcome};
+use quorate_control::{CatalogKeyValueMap, LeaseConfig, Txn, TxnOutcome};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::catalog::SimulatedCatalog;
-use crate::engine::SyncStandby;
+use crate::engine::SyncStandbySetting;
 use crate::faults::Fault;
 use crate::invariants::RecordedHistory;
 use crate::node::{NodeClockTime, SimulatedNode};
@@ -37,17 +37,17 @@ pub(crate) enum SimulationEvent {
     /// A simulated agent's wait for a reply times out.
     GiveUp(usize, u64),
     /// The reply to a linearizable catalog read, with the state that was read.
-    Newest(usize, u64, CatalogStore),
+    Newest(usize, u64, CatalogKeyValueMap),
     /// A linearizable catalog read reaches the leader.
     AskNewest(usize, u32, u64),
     /// A proposed transaction reaches the simulated catalog.
     Propose(CatalogProposal),
     /// The outcome of an agent's proposal arrives.
-    Answered(usize, u64, TxnOutcome, CatalogStore),
+    Answered(usize, u64, TxnOutcome, CatalogKeyValueMap),
     /// The outcome of a controller's proposal arrives.
     Decided(usize),
     /// A node's watch of the catalog delivers this newer catalog state to it.
-    Watch(usize, CatalogStore),
+    Watch(usize, CatalogKeyValueMap),
     /// A node renews its lease with the catalog's leader.
     Renew(usize),
     /// A lease renewal reaches the catalog's leader. Holds the node, its incarnation, the send time by its clock, and the receiver.
@@ -56,7 +56,7 @@ pub(crate) enum SimulationEvent {
     /// the leader's clock, and the Raft term.
     Confirm(usize, u32, NodeClockTime, usize, NodeClockTime, u64),
     /// The leader's reply to a lease renewal: when the renewal was sent, and the catalog that the view must reach.
-    Renewed(usize, NodeClockTime, CatalogStore),
+    Renewed(usize, NodeClockTime, CatalogKeyValueMap),
     /// The controller on this node, which considers itself the catalog's leader, polls.
     Control(usize),
     /// The catalog's Raft voters check whether they need to elect a new leader.
@@ -74,7 +74,7 @@ pub(crate) enum SimulationEvent {
     /// The timer of an engine's lease watchdog fires. Holds the node, and the unique id of the engine's start.
     Guard(usize, u64),
     /// A configuration reload takes effect. Holds the node, the unique id of the engine's start, and the new synchronous standby.
-    Reload(usize, u64, Option<SyncStandby>),
+    Reload(usize, u64, Option<SyncStandbySetting>),
     /// A primary that was wrongly considered dead has had time to hear of its successor's epoch.
     Outlived(usize, u64),
     /// A node that was considered dead responds again.
@@ -82,7 +82,7 @@ pub(crate) enum SimulationEvent {
     /// A simulated client writes to the database.
     Write,
     /// The gateway's view of the catalog advances to this state. The gateway routes the database's endpoint by that view.
-    Gateway(CatalogStore),
+    Gateway(CatalogKeyValueMap),
     /// The simulation injects a random fault.
     Break,
     /// A node is killed, and stays down for this many milliseconds.
@@ -134,7 +134,7 @@ pub(crate) struct Simulation {
     pub(crate) lease: LeaseConfig,
     pub(crate) nodes: Vec<SimulatedNode>,
     pub(crate) region: SimulatedCatalog,
-    pub(crate) gateway: CatalogStore,
+    pub(crate) gateway: CatalogKeyValueMap,
     /// Pairs of zones that do not reach each other.
     pub(crate) cut: BTreeMap<(usize, usize), u32>,
     /// When each node's process was reported as exited, rightly or wrongly.
@@ -165,7 +165,7 @@ impl Simulation {
             lease: LeaseConfig::default(),
             nodes,
             region: SimulatedCatalog::default(),
-            gateway: CatalogStore::default(),
+            gateway: CatalogKeyValueMap::default(),
             cut: BTreeMap::new(),
             ended: [None; NODES],
             taken_for_ended: [0; NODES],

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_volume::protocol::{Lsn, RedoRecord, SegmentState, VolumeEpoch};
+use quorate_volume::protocol::{Lsn, RedoRecord, SegmentProtocolState, VolumeEpoch};
 
 use crate::rng::SeededRng;
 use crate::running_segment::SegmentPages;
@@ -12,14 +12,14 @@ use crate::running_segment::SegmentPages;
 pub(crate) enum SegmentLogEntry {
     Record(RedoRecord),
     State {
-        state: SegmentState,
+        state: SegmentProtocolState,
         /// Discards the earlier records that are above the LSN and of a lower epoch.
         discard: Vec<(Lsn, VolumeEpoch)>,
     },
     /// Coalesced pages replace all of the segment's log records up to the LSN `base`. The segment's state is written with them,
     /// because `base` must not exceed that state's complete LSN.
     Pages {
-        state: SegmentState,
+        state: SegmentProtocolState,
         base: Lsn,
         /// The segment's pages; none for a segment that keeps only its log.
         pages: Option<SegmentPages>,
@@ -29,7 +29,7 @@ pub(crate) enum SegmentLogEntry {
 /// The state, pages and log records that a simulated segment recovers from its disk at startup.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RecoveredSegment {
-    pub(crate) state: SegmentState,
+    pub(crate) state: SegmentProtocolState,
     pub(crate) base: Lsn,
     pub(crate) pages: SegmentPages,
     pub(crate) is_log_only: bool,

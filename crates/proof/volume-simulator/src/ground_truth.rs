@@ -11,7 +11,7 @@ use crate::running_segment::PAGE_BYTES;
 
 /// A log record that a writer created, and its protection group.
 #[derive(Debug, Clone)]
-pub(crate) struct CreatedRecord {
+pub(crate) struct GroundTruthLogRecord {
     pub(crate) group: GroupIndex,
     pub(crate) record: RedoRecord,
 }
@@ -26,7 +26,7 @@ pub(crate) struct WriterAcknowledgement {
 #[derive(Debug, Default)]
 pub(crate) struct GroundTruth {
     /// Every log record that any simulated writer has created, by its LSN. No LSN is allocated twice.
-    pub(crate) made: BTreeMap<Lsn, CreatedRecord>,
+    pub(crate) made: BTreeMap<Lsn, GroundTruthLogRecord>,
     by_page: BTreeMap<PageId, Vec<Lsn>>,
     /// The list of log truncation points that each recovery decided on, by epoch.
     pub(crate) decided: BTreeMap<VolumeEpoch, TruncationHistory>,
@@ -44,7 +44,7 @@ impl GroundTruth {
         let at = on_page.partition_point(|other| *other < lsn);
         on_page.insert(at, lsn);
         self.made
-            .insert(lsn, CreatedRecord { group, record })
+            .insert(lsn, GroundTruthLogRecord { group, record })
             .is_none()
     }
 

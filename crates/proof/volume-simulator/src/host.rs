@@ -8,7 +8,7 @@ use crate::shared_state::SimulationState;
 use crate::writer_session::WriterSession;
 
 #[derive(Debug, Default)]
-pub(crate) enum HostRole {
+pub(crate) enum DatabaseHostPhase {
     #[default]
     Idle,
     Opening(RecoveryDriver),
@@ -16,30 +16,30 @@ pub(crate) enum HostRole {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct DatabaseHost {
-    pub(crate) role: HostRole,
+pub(crate) struct SimulatedDatabaseHost {
+    pub(crate) role: DatabaseHostPhase,
     /// The process is paused until this time; incoming messages are handled afterwards.
     pub(crate) paused_until: u64,
 }
 
-impl DatabaseHost {
+impl SimulatedDatabaseHost {
     pub(crate) fn open(&mut self, stage: &mut SimulationState) {
-        self.role = HostRole::Opening(RecoveryDriver::begin(stage));
+        self.role = DatabaseHostPhase::Opening(RecoveryDriver::begin(stage));
     }
 
     pub(crate) fn session(&self) -> Option<&WriterSession> {
         match &self.role {
-            HostRole::Writing(session) => Some(session),
-            HostRole::Idle | HostRole::Opening(_) => None,
+            DatabaseHostPhase::Writing(session) => Some(session),
+            DatabaseHostPhase::Idle | DatabaseHostPhase::Opening(_) => None,
         }
     }
 
     /// Whether this simulated host is opening or writing the volume at the catalog's latest epoch.
     pub(crate) fn is_last(&self, stage: &SimulationState) -> bool {
         let epoch = match &self.role {
-            HostRole::Idle => return false,
-            HostRole::Opening(opener) => opener.epoch,
-            HostRole::Writing(session) => session.epoch(),
+            DatabaseHostPhase::Idle => return false,
+            DatabaseHostPhase::Opening(opener) => opener.epoch,
+            DatabaseHostPhase::Writing(session) => session.epoch(),
         };
         epoch == stage.catalog.epoch
     }
@@ -48,24 +48,24 @@ impl DatabaseHost {
         let is_last = self.is_last(stage);
         let hears = stage.is_quiet || stage.chance.percent(2);
         match &mut self.role {
-            HostRole::Idle => {}
-            HostRole::Opening(opener) => {
+            DatabaseHostPhase::Idle => {}
+            DatabaseHostPhase::Opening(opener) => {
                 if opener.has_failed(stage.now) {
                     if is_last || (!stage.is_quiet && stage.chance.percent(50)) {
                         self.open(stage);
                     } else {
-                        self.role = HostRole::Idle;
+                        self.role = DatabaseHostPhase::Idle;
                     }
                     return;
                 }
                 opener.ask(stage);
             }
-            HostRole::Writing(session) => {
+            DatabaseHostPhase::Writing(session) => {
                 if session.is_fenced || (!is_last && hears) {
                     stage.counts.fenced += 1;
                     let epoch = session.epoch();
                     stage.trace(|| format!("epoch {epoch} ends"));
-                    self.role = HostRole::Idle;
+                    self.role = DatabaseHostPhase::Idle;
                     return;
                 }
                 session.tick(stage);
@@ -77,27 +77,29 @@ impl DatabaseHost {
     pub(crate) fn handle(&mut self, body: MessageBody, stage: &mut SimulationState) -> bool {
         match (&mut self.role, body) {
             (
-                HostRole::Opening(opener),
+                DatabaseHostPhase::Opening(opener),
                 MessageBody::Sealed {
                     from,
                     epochs,
                     result,
                 },
             ) => opener.sealed(from, epochs, result, stage),
-            (HostRole::Opening(opener), MessageBody::Reached(reached)) => opener.reached(reached),
-            (HostRole::Writing(session), MessageBody::Reached(reached)) => {
+            (DatabaseHostPhase::Opening(opener), MessageBody::Reached(reached)) => {
+                opener.reached(reached)
+            }
+            (DatabaseHostPhase::Writing(session), MessageBody::Reached(reached)) => {
                 session.reached(reached, stage);
             }
             _ => {}
         }
-        let HostRole::Opening(opener) = &self.role else {
+        let DatabaseHostPhase::Opening(opener) = &self.role else {
             return false;
         };
         let Some(writer) = opener.finished(stage) else {
             return false;
         };
         let keeps = stage.chance.percent(50);
-        self.role = HostRole::Writing(Box::new(WriterSession::begin(writer, keeps)));
+        self.role = DatabaseHostPhase::Writing(Box::new(WriterSession::begin(writer, keeps)));
         true
     }
 

@@ -22,7 +22,7 @@ mod injected_bugs;
 mod message;
 mod network;
 mod node;
-mod page_holder;
+mod page_holder_selection;
 mod reader;
 mod recovery_driver;
 mod rng;

@@ -2,14 +2,15 @@
 
 use bytes::Bytes;
 use quorate_volume::protocol::{
-    AdoptTruncations, AppendMessage, DurablePoint, GossipPull, GroupIndex, Lsn, PageId, RedoRecord,
-    SegmentLogReport, SegmentRejection, TruncationHistory, VolumeEpoch, WriterEpochs,
+    AdoptTruncationsMessage, AnnouncedDurablePoint, AppendMessage, GossipPullMessage, GroupIndex,
+    Lsn, PageId, RedoRecord, SealedSegmentReport, SegmentRejection, TruncationHistory, VolumeEpoch,
+    WriterRequestEpochs,
 };
 
 use crate::running_segment::SegmentPages;
 
 /// The index of a node, host or reader, in one shared numbering.
-pub(crate) type NetworkAddress = usize;
+pub(crate) type ActorIndex = usize;
 
 /// One copy of one protection group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +23,7 @@ pub(crate) struct SegmentAddress {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SegmentProgressReply {
     pub(crate) from: SegmentAddress,
-    pub(crate) epochs: WriterEpochs,
+    pub(crate) epochs: WriterRequestEpochs,
     /// The node's boot count: a segment may have fewer records after a restart.
     pub(crate) boot: u64,
     pub(crate) result: Result<Lsn, SegmentRejection>,
@@ -33,7 +34,7 @@ pub(crate) struct SegmentProgressReply {
 pub(crate) struct GossipReply {
     pub(crate) history: Option<TruncationHistory>,
     pub(crate) records: Vec<RedoRecord>,
-    pub(crate) complete: DurablePoint,
+    pub(crate) complete: AnnouncedDurablePoint,
     /// The peer's base LSN and pages, if the requester lacks records that were coalesced into them.
     pub(crate) pages: Option<(Lsn, SegmentPages)>,
 }
@@ -71,23 +72,23 @@ pub(crate) enum MessageBody {
     },
     Adopt {
         to: SegmentAddress,
-        message: AdoptTruncations,
+        message: AdoptTruncationsMessage,
     },
     Reached(SegmentProgressReply),
     Seal {
         to: SegmentAddress,
-        epochs: WriterEpochs,
+        epochs: WriterRequestEpochs,
     },
     Sealed {
         from: SegmentAddress,
-        epochs: WriterEpochs,
-        result: Result<SegmentLogReport, SegmentRejection>,
+        epochs: WriterRequestEpochs,
+        result: Result<SealedSegmentReport, SegmentRejection>,
     },
     Pull {
         to: SegmentAddress,
         asker: SegmentAddress,
         boot: u64,
-        pull: GossipPull,
+        pull: GossipPullMessage,
         wants_pages: bool,
     },
     Pulled {
@@ -102,7 +103,7 @@ pub(crate) enum MessageBody {
     Polled {
         from: SegmentAddress,
         view: u64,
-        sealed: SegmentLogReport,
+        sealed: SealedSegmentReport,
     },
     Read {
         to: SegmentAddress,

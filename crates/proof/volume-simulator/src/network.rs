@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::message::NetworkAddress;
+use crate::message::ActorIndex;
 use crate::rng::SeededRng;
 
 #[derive(Debug, Default)]
@@ -11,7 +11,7 @@ pub(crate) struct SimulatedNetwork {
     repeat_per_mille: u64,
     late_per_mille: u64,
     late_ms: u64,
-    cut: BTreeSet<(NetworkAddress, NetworkAddress)>,
+    cut: BTreeSet<(ActorIndex, ActorIndex)>,
 }
 
 impl SimulatedNetwork {
@@ -29,8 +29,8 @@ impl SimulatedNetwork {
     /// The delay in ms of each delivery of a message.
     pub(crate) fn arrivals(
         &self,
-        from: NetworkAddress,
-        to: NetworkAddress,
+        from: ActorIndex,
+        to: ActorIndex,
         chance: &mut SeededRng,
         is_quiet: bool,
     ) -> Vec<u64> {
@@ -56,7 +56,7 @@ impl SimulatedNetwork {
     }
 
     /// Partitions the endpoints in `one` from all others below `others`, in both directions or in one.
-    pub(crate) fn cut(&mut self, one: &BTreeSet<NetworkAddress>, others: usize, both_ways: bool) {
+    pub(crate) fn cut(&mut self, one: &BTreeSet<ActorIndex>, others: usize, both_ways: bool) {
         for inside in one {
             for outside in (0..others).filter(|outside| !one.contains(outside)) {
                 self.cut.insert((*inside, outside));

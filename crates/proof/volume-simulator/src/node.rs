@@ -3,17 +3,18 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_volume::protocol::{
-    AppendMessage, GroupIndex, GroupMembership, Lsn, SegmentPagesAction, VolumeEpoch, WriterEpochs,
+    AppendMessage, GroupIndex, GroupMembership, Lsn, SegmentPagesAction, VolumeEpoch,
+    WriterRequestEpochs,
 };
 
 use crate::disk::{SegmentDisk, SegmentLogEntry};
 use crate::injected_bugs::InjectedBugs;
-use crate::message::{MessageBody, NetworkAddress, SegmentAddress, SegmentProgressReply};
+use crate::message::{ActorIndex, MessageBody, SegmentAddress, SegmentProgressReply};
 use crate::rng::SeededRng;
 use crate::running_segment::RunningSegment;
 
 #[derive(Debug)]
-pub(crate) struct StorageNode {
+pub(crate) struct SimulatedStorageNode {
     pub(crate) zone: usize,
     pub(crate) up: bool,
     /// The number of times that this simulated node has started.
@@ -32,15 +33,15 @@ pub(crate) struct StorageNode {
     synced: u64,
     is_syncing: bool,
     /// Queued replies, each with the log position that must be synced before it is sent.
-    waiting: VecDeque<(u64, NetworkAddress, MessageBody)>,
+    waiting: VecDeque<(u64, ActorIndex, MessageBody)>,
 }
 
 /// A simulated node's outgoing messages, each with its destination.
-pub(crate) type OutgoingMessages = Vec<(NetworkAddress, MessageBody)>;
+pub(crate) type OutgoingMessages = Vec<(ActorIndex, MessageBody)>;
 
-impl StorageNode {
-    pub(crate) fn new(zone: usize, sync_ms: u64) -> StorageNode {
-        StorageNode {
+impl SimulatedStorageNode {
+    pub(crate) fn new(zone: usize, sync_ms: u64) -> SimulatedStorageNode {
+        SimulatedStorageNode {
             zone,
             up: true,
             boot: 1,
@@ -76,7 +77,7 @@ impl StorageNode {
     /// dropped.
     pub(crate) fn handle(
         &mut self,
-        from: NetworkAddress,
+        from: ActorIndex,
         body: MessageBody,
         pull_records_max: usize,
         rules: InjectedBugs,
@@ -132,7 +133,7 @@ impl StorageNode {
 
     fn leave(
         &mut self,
-        to: NetworkAddress,
+        to: ActorIndex,
         answer: MessageBody,
         rules: InjectedBugs,
         out: &mut OutgoingMessages,
@@ -144,7 +145,7 @@ impl StorageNode {
         }
     }
 
-    fn let_out(&mut self, to: NetworkAddress, answer: MessageBody, out: &mut OutgoingMessages) {
+    fn let_out(&mut self, to: ActorIndex, answer: MessageBody, out: &mut OutgoingMessages) {
         if let MessageBody::Sealed {
             from,
             epochs,
@@ -229,7 +230,7 @@ fn respond(
     pull_records_max: usize,
     rules: InjectedBugs,
 ) -> (Vec<SegmentLogEntry>, Option<MessageBody>) {
-    let reached = |epochs: WriterEpochs, result| {
+    let reached = |epochs: WriterRequestEpochs, result| {
         MessageBody::Reached(SegmentProgressReply {
             from: place,
             epochs,
@@ -307,7 +308,7 @@ fn append(
     read_point: Lsn,
     rules: InjectedBugs,
     reached: impl Fn(
-        WriterEpochs,
+        WriterRequestEpochs,
         Result<Lsn, quorate_volume::protocol::SegmentRejection>,
     ) -> MessageBody,
 ) -> (Vec<SegmentLogEntry>, Option<MessageBody>) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_volume::protocol::{
-    GroupIndex, GroupMembership, GroupSizes, Lsn, PageId, SegmentLogReport, TruncationHistory,
+    GroupIndex, GroupMembership, GroupSizes, Lsn, PageId, SealedSegmentReport, TruncationHistory,
     WriterStateMachine, find,
 };
 
@@ -12,9 +12,9 @@ use crate::message::{MessageBody, PageReadReply, PageReadRequest, SegmentAddress
 use crate::shared_state::SimulationState;
 
 #[derive(Debug)]
-struct ReaderPoll {
+struct SegmentQuorumPoll {
     memberships: BTreeMap<GroupIndex, GroupMembership>,
-    answers: BTreeMap<GroupIndex, BTreeMap<u32, SegmentLogReport>>,
+    answers: BTreeMap<GroupIndex, BTreeMap<u32, SealedSegmentReport>>,
     /// The highest LSN that was acknowledged before the reader began to open its snapshot (view) of the volume. That snapshot must
     /// include it.
     acknowledged: Lsn,
@@ -27,7 +27,7 @@ struct ReaderPoll {
 }
 
 #[derive(Debug)]
-struct ReaderView {
+struct OpenReadView {
     at: Lsn,
     history: TruncationHistory,
     tails: BTreeMap<GroupIndex, Lsn>,
@@ -41,8 +41,8 @@ struct ReaderView {
 enum ReaderPhase {
     #[default]
     Idle,
-    Looking(ReaderPoll),
-    Viewing(ReaderView),
+    Looking(SegmentQuorumPoll),
+    Viewing(OpenReadView),
 }
 
 #[derive(Debug, Default)]
@@ -86,7 +86,7 @@ impl SimulatedReader {
     fn view_of(&mut self, writer: &WriterStateMachine, stage: &mut SimulationState) {
         let tails = writer.groups().map(|g| (g, writer.complete(g).tail));
         stage.views.insert(self.view, writer.vdl());
-        self.role = ReaderPhase::Viewing(ReaderView {
+        self.role = ReaderPhase::Viewing(OpenReadView {
             at: writer.vdl(),
             history: writer.history().clone(),
             tails: tails.collect(),
@@ -100,7 +100,7 @@ impl SimulatedReader {
         let memberships = stage.catalog.groups.clone();
         ask_all(self.view, &memberships, stage);
         let is_intact = stage.damaged.is_empty();
-        self.role = ReaderPhase::Looking(ReaderPoll {
+        self.role = ReaderPhase::Looking(SegmentQuorumPoll {
             memberships,
             answers: BTreeMap::new(),
             acknowledged: stage.ledger.acknowledged_max(),
@@ -146,7 +146,7 @@ impl SimulatedReader {
     fn polled(
         &mut self,
         from: SegmentAddress,
-        sealed: SegmentLogReport,
+        sealed: SealedSegmentReport,
         stage: &mut SimulationState,
     ) {
         let ReaderPhase::Looking(poll) = &mut self.role else {
@@ -188,7 +188,7 @@ impl SimulatedReader {
             stage.check(Err(InvariantViolation::ViewBehind { acknowledged, view }));
         }
         stage.counts.found_views += 1;
-        self.role = ReaderPhase::Viewing(ReaderView {
+        self.role = ReaderPhase::Viewing(OpenReadView {
             at: found.vdl,
             history: found.history,
             tails: found.tails,

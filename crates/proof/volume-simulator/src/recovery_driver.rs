@@ -1,8 +1,8 @@
 //! Drives a new writer's recovery of the volume (`VolumeRecovery`): resends its requests, and starts over after a timeout.
 
 use quorate_volume::protocol::{
-    GroupSizes, RecoveryRequest, SegmentLogReport, SegmentRejection, TruncationHistory,
-    VolumeEpoch, VolumeRecovery, WriterEpochs, WriterStateMachine,
+    GroupSizes, RecoveryRequest, SealedSegmentReport, SegmentRejection, TruncationHistory,
+    VolumeEpoch, VolumeRecovery, WriterRequestEpochs, WriterStateMachine,
 };
 
 use crate::checks::{acknowledged_is_kept, log_is_complete, truncations_are_kept};
@@ -55,8 +55,8 @@ impl RecoveryDriver {
     pub(crate) fn sealed(
         &mut self,
         from: SegmentAddress,
-        epochs: WriterEpochs,
-        result: Result<SegmentLogReport, SegmentRejection>,
+        epochs: WriterRequestEpochs,
+        result: Result<SealedSegmentReport, SegmentRejection>,
         stage: &mut SimulationState,
     ) {
         if epochs.epoch != self.epoch {

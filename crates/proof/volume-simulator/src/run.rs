@@ -92,7 +92,7 @@ impl Simulation {
 
     /// The latest epoch's writer, once all of its writes are acknowledged.
     fn writer(&self) -> Option<usize> {
-        let is_writer = |host: &crate::host::DatabaseHost| {
+        let is_writer = |host: &crate::host::SimulatedDatabaseHost| {
             host.is_last(&self.stage) && host.session().is_some_and(|s| s.is_done())
         };
         self.hosts.iter().position(is_writer)

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{
-    ChangesToPersist, GossipPull, Lsn, PageId, RecordHeader, RedoRecord, SegmentLogReport,
-    SegmentPagesAction, SegmentState, SegmentStateMachine, WriterEpochs,
+    ChangesToPersist, GossipPullMessage, Lsn, PageId, RecordLogPosition, RedoRecord,
+    SealedSegmentReport, SegmentPagesAction, SegmentProtocolState, SegmentStateMachine,
+    WriterRequestEpochs,
 };
 
 use crate::disk::{RecoveredSegment, SegmentLogEntry};
@@ -27,7 +28,7 @@ pub(crate) struct RunningSegment {
     pub(crate) records: BTreeMap<Lsn, RedoRecord>,
     pub(crate) read_point: Lsn,
     /// The segment's protocol state as the store last persisted it.
-    written: SegmentState,
+    written: SegmentProtocolState,
 }
 
 impl RunningSegment {
@@ -93,7 +94,7 @@ impl RunningSegment {
     pub(crate) fn rely_on(
         &mut self,
         base: Lsn,
-        page_holder: &SegmentState,
+        page_holder: &SegmentProtocolState,
         rules: InjectedBugs,
     ) -> Vec<SegmentLogEntry> {
         if self.is_log_only && base <= self.base {
@@ -126,9 +127,9 @@ impl RunningSegment {
     }
 
     /// The reply that the segment would give to a recovery's `Seal` request. The segment is unchanged, and promises no new epoch.
-    pub(crate) fn as_sealed(&self) -> Option<SegmentLogReport> {
+    pub(crate) fn as_sealed(&self) -> Option<SealedSegmentReport> {
         let state = self.segment.state();
-        let epochs = WriterEpochs {
+        let epochs = WriterRequestEpochs {
             epoch: state.promised,
             membership: state.membership,
         };
@@ -138,7 +139,7 @@ impl RunningSegment {
 
     pub(crate) fn followers(
         &self,
-        pull: GossipPull,
+        pull: GossipPullMessage,
         wants_pages: bool,
         records_max: usize,
     ) -> GossipReply {
@@ -159,7 +160,7 @@ impl RunningSegment {
         duty: SegmentPagesAction,
         rules: InjectedBugs,
     ) -> Vec<SegmentLogEntry> {
-        let headers: Vec<RecordHeader> = followers.records.iter().map(|r| r.header).collect();
+        let headers: Vec<RecordLogPosition> = followers.records.iter().map(|r| r.header).collect();
         let stored = self.segment.pulled(
             followers.history.as_ref(),
             headers.iter(),
@@ -183,7 +184,7 @@ impl RunningSegment {
     }
 
     pub(crate) fn read(&self, read: &PageReadRequest, rules: InjectedBugs) -> PageReadReply {
-        let of_view = RecordHeader {
+        let of_view = RecordLogPosition {
             lsn: read.at,
             previous: Lsn(0),
             epoch: read.epoch,

@@ -9,7 +9,7 @@ use crate::catalog::SimulatedCatalog;
 use crate::checks::{InvariantViolation, acknowledged_is_kept};
 use crate::ground_truth::{GroundTruth, WriterAcknowledgement};
 use crate::injected_bugs::InjectedBugs;
-use crate::message::{MessageBody, NetworkAddress, SegmentAddress};
+use crate::message::{ActorIndex, MessageBody, SegmentAddress};
 use crate::rng::SeededRng;
 
 /// The event counters of one simulated seed.
@@ -95,7 +95,7 @@ pub(crate) struct SimulationState {
     pub(crate) pages_per_group: u64,
     pub(crate) catalog: SimulatedCatalog,
     pub(crate) ledger: GroundTruth,
-    pub(crate) places: BTreeMap<SegmentAddress, NetworkAddress>,
+    pub(crate) places: BTreeMap<SegmentAddress, ActorIndex>,
     pub(crate) damaged: BTreeMap<SegmentAddress, LostSegmentData>,
     pub(crate) lost: BTreeSet<SegmentAddress>,
     /// The LSNs of the volume snapshots (read views) that a writer knows of, by view id.
@@ -103,7 +103,7 @@ pub(crate) struct SimulationState {
     /// Whether the simulation's fault period has ended.
     pub(crate) is_quiet: bool,
     pub(crate) counts: EventCounters,
-    pub(crate) out: Vec<(NetworkAddress, MessageBody)>,
+    pub(crate) out: Vec<(ActorIndex, MessageBody)>,
     pub(crate) breaches: Vec<InvariantViolation>,
     pub(crate) story: Option<Vec<String>>,
 }

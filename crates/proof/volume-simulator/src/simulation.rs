@@ -8,11 +8,11 @@ use quorate_volume::protocol::{GroupIndex, PageId, SegmentPagesAction, VolumeEpo
 use crate::catalog::SimulatedCatalog;
 use crate::checks::{copy_is_intact, page_is_right};
 use crate::ground_truth::GroundTruth;
-use crate::host::DatabaseHost;
+use crate::host::SimulatedDatabaseHost;
 use crate::injected_bugs::InjectedBugs;
-use crate::message::{MessageBody, NetworkAddress, SegmentAddress};
+use crate::message::{ActorIndex, MessageBody, SegmentAddress};
 use crate::network::SimulatedNetwork;
-use crate::node::StorageNode;
+use crate::node::SimulatedStorageNode;
 use crate::reader::SimulatedReader;
 use crate::rng::SeededRng;
 use crate::shared_state::{EventCounters, SimulationState};
@@ -27,8 +27,8 @@ const POWER_FAILS_EVERY: u64 = 10;
 #[derive(Debug)]
 pub(crate) enum SimulationEvent {
     Deliver {
-        from: NetworkAddress,
-        to: NetworkAddress,
+        from: ActorIndex,
+        to: ActorIndex,
         body: Box<MessageBody>,
     },
     SyncEnd {
@@ -57,8 +57,8 @@ pub(crate) enum SimulationEvent {
 #[derive(Debug)]
 pub(crate) struct Simulation {
     pub(crate) stage: SimulationState,
-    pub(crate) nodes: Vec<StorageNode>,
-    pub(crate) hosts: Vec<DatabaseHost>,
+    pub(crate) nodes: Vec<SimulatedStorageNode>,
+    pub(crate) hosts: Vec<SimulatedDatabaseHost>,
     readers: Vec<SimulatedReader>,
     pub(crate) network: SimulatedNetwork,
     queue: BinaryHeap<Reverse<(u64, u64)>>,
@@ -86,7 +86,7 @@ impl Simulation {
         let network = SimulatedNetwork::of_seed(&mut chance);
         let nodes = (0..nodes).map(|node| {
             let slowest = if chance.percent(20) { 60 } else { 4 };
-            StorageNode::new(node % 3, chance.between(1, slowest))
+            SimulatedStorageNode::new(node % 3, chance.between(1, slowest))
         });
         let nodes = nodes.collect();
         let pull_records_max = chance.between(2, 30) as usize;
@@ -115,7 +115,9 @@ impl Simulation {
         let mut world = Simulation {
             stage,
             nodes,
-            hosts: (0..HOSTS).map(|_| DatabaseHost::default()).collect(),
+            hosts: (0..HOSTS)
+                .map(|_| SimulatedDatabaseHost::default())
+                .collect(),
             readers: (0..READERS).map(|_| SimulatedReader::default()).collect(),
             network,
             queue: BinaryHeap::new(),
@@ -190,7 +192,7 @@ impl Simulation {
         self.nodes.len() + HOSTS
     }
 
-    pub(crate) fn host_endpoint(&self, host: usize) -> NetworkAddress {
+    pub(crate) fn host_endpoint(&self, host: usize) -> ActorIndex {
         self.nodes.len() + host
     }
 
@@ -202,7 +204,7 @@ impl Simulation {
     }
 
     /// Sends the outbox's messages from this endpoint over the simulated network.
-    pub(crate) fn flush(&mut self, from: NetworkAddress) {
+    pub(crate) fn flush(&mut self, from: ActorIndex) {
         for (to, body) in std::mem::take(&mut self.stage.out) {
             let is_quiet = self.stage.is_quiet;
             let chance = &mut self.stage.chance;
@@ -248,7 +250,7 @@ impl Simulation {
         true
     }
 
-    fn deliver(&mut self, from: NetworkAddress, to: NetworkAddress, body: Box<MessageBody>) {
+    fn deliver(&mut self, from: ActorIndex, to: ActorIndex, body: Box<MessageBody>) {
         for number in [self.stage.now, from as u64, to as u64] {
             self.hash = (self.hash ^ number).wrapping_mul(0x0100_0000_01b3);
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use quorate_volume::protocol::{
-    AdoptTruncations, AppendMessage, ChangedByteRange, GroupIndex, Lsn, MembershipEpoch,
+    AdoptTruncationsMessage, AppendMessage, ChangedByteRange, GroupIndex, Lsn, MembershipEpoch,
     PageChange, PageId, RedoRecord, SegmentRejection, VolumeEpoch, WriterStateMachine,
 };
 
@@ -235,7 +235,7 @@ impl WriterSession {
                 let Some(epochs) = self.writer.epochs(group) else {
                     return;
                 };
-                let message = AdoptTruncations {
+                let message = AdoptTruncationsMessage {
                     epochs,
                     history: self.writer.history().clone(),
                     tail: self.writer.complete(group).tail,

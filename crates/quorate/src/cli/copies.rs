@@ -4,7 +4,7 @@ use clap::Args;
 
 use quorate_base::NodeId;
 
-use super::ShowArgs;
+use super::RegionOutputArgs;
 
 /// Options of `copies`.
 #[derive(Debug, Args)]
@@ -27,7 +27,7 @@ pub(crate) struct CopiesArgs {
     #[arg(long = "as", value_name = "NAME", requires = "open")]
     pub(crate) new_name: Option<String>,
     #[command(flatten)]
-    pub(crate) show: ShowArgs,
+    pub(crate) show: RegionOutputArgs,
 }
 
 /// Options of `scrub`.
@@ -36,5 +36,5 @@ pub(crate) struct ScrubArgs {
     /// A DB instance, cluster, table or cache, or `catalog`; KIND/NAME where a name is shared
     pub(crate) resource: String,
     #[command(flatten)]
-    pub(crate) show: ShowArgs,
+    pub(crate) show: RegionOutputArgs,
 }

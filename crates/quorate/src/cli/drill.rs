@@ -17,18 +17,18 @@ pub(crate) struct DrillArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum DrillCommand {
     /// Kill the zone of a Multi-AZ primary while clients write
-    MultiAz(MultiAzArgs),
+    MultiAz(MultiAzDrillArgs),
     /// Kill the zone of an Aurora cluster's writer while clients write
-    Aurora(MultiAzArgs),
+    Aurora(MultiAzDrillArgs),
     /// Kill the zone that leads a DynamoDB table while clients read and write it
     #[command(name = "dynamodb")]
     DynamoDb(DynamoDbDrillArgs),
     /// Cut the links between regions while clients write the same items of a global table in each
-    Global(GlobalDrillArgs),
+    Global(GlobalTableDrillArgs),
     /// Kill a whole region while clients write to an instance, and promote its read replica in another region
-    Region(RegionDrillArgs),
+    Region(RegionLossDrillArgs),
     /// Keep the machine busy, and check that a lightly loaded region stays stable and still replaces a paused zone
-    Calm(CalmDrillArgs),
+    Calm(FalseFailoverDrillArgs),
     /// Raise and lower the load of a table with auto scaling in a temporary region, and plot capacity beside use
     Scaling {
         /// Print JSON
@@ -39,7 +39,7 @@ pub(crate) enum DrillCommand {
 
 /// Options of `drill calm`.
 #[derive(Debug, Args)]
-pub(crate) struct CalmDrillArgs {
+pub(crate) struct FalseFailoverDrillArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Configuration file of the region (TOML)
@@ -72,7 +72,7 @@ pub(crate) struct DynamoDbDrillArgs {
     pub(crate) clients: u32,
     /// The fault to inject at the leader: kill-zone, kill-node, pause-zone, pause-node or none
     #[arg(long, value_name = "FAULT", default_value = "kill-zone")]
-    pub(crate) fault: FaultOrNone,
+    pub(crate) fault: OptionalFaultArg,
     /// Seconds that clients work before the fault, during it and after it
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     pub(crate) seconds: u64,
@@ -89,27 +89,27 @@ pub(crate) struct DynamoDbDrillArgs {
 
 /// A fault, or the word `none`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct FaultOrNone(pub(crate) Option<quorate_drills::Fault>);
+pub(crate) struct OptionalFaultArg(pub(crate) Option<quorate_drills::InjectedZoneFault>);
 
-impl std::str::FromStr for FaultOrNone {
+impl std::str::FromStr for OptionalFaultArg {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<FaultOrNone, String> {
+    fn from_str(text: &str) -> Result<OptionalFaultArg, String> {
         if text == "none" {
-            return Ok(FaultOrNone(None));
+            return Ok(OptionalFaultArg(None));
         }
         match text.parse()? {
-            quorate_drills::Fault::KillEngine => {
+            quorate_drills::InjectedZoneFault::KillEngine => {
                 Err(String::from("a DynamoDB table has no engine to kill"))
             }
-            fault => Ok(FaultOrNone(Some(fault))),
+            fault => Ok(OptionalFaultArg(Some(fault))),
         }
     }
 }
 
 /// Options of `drill multi-az` and `drill aurora`.
 #[derive(Debug, Args)]
-pub(crate) struct MultiAzArgs {
+pub(crate) struct MultiAzDrillArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Run the drill in a temporary region, which is removed afterwards
@@ -122,8 +122,8 @@ pub(crate) struct MultiAzArgs {
     #[arg(long, value_name = "ENGINE", default_value_t)]
     pub(crate) engine: quorate_drills::DrillEngine,
     /// The fault to inject at the primary: kill-zone, kill-node, kill-engine, pause-zone or pause-node
-    #[arg(long, value_name = "FAULT", default_value_t = quorate_drills::Fault::KillZone)]
-    pub(crate) fault: quorate_drills::Fault,
+    #[arg(long, value_name = "FAULT", default_value_t = quorate_drills::InjectedZoneFault::KillZone)]
+    pub(crate) fault: quorate_drills::InjectedZoneFault,
     /// Seconds that clients write before the fault, that the fault lasts, and that clients write at the end
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=600))]
     pub(crate) seconds: u64,
@@ -137,7 +137,7 @@ pub(crate) struct MultiAzArgs {
 
 /// Options of `drill region`.
 #[derive(Debug, Args)]
-pub(crate) struct RegionDrillArgs {
+pub(crate) struct RegionLossDrillArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Run the drill in two temporary regions, which are removed afterwards
@@ -162,7 +162,7 @@ pub(crate) struct RegionDrillArgs {
 
 /// Options of `drill global`.
 #[derive(Debug, Args)]
-pub(crate) struct GlobalDrillArgs {
+pub(crate) struct GlobalTableDrillArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Run the drill in two temporary regions, which are removed afterwards

@@ -15,7 +15,7 @@ pub(crate) struct EngineArgs {
 
 /// Options that select the host's data folder and configuration.
 #[derive(Debug, Args)]
-pub(crate) struct EngineOptions {
+pub(crate) struct EngineFolderOptions {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Configuration file (TOML)
@@ -29,7 +29,7 @@ pub(crate) enum EngineCommand {
     /// List the engines that nodes on this host can run
     List {
         #[command(flatten)]
-        host: EngineOptions,
+        host: EngineFolderOptions,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -45,7 +45,7 @@ pub(crate) enum EngineCommand {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        host: EngineOptions,
+        host: EngineFolderOptions,
     },
 }
 
@@ -72,7 +72,7 @@ pub(crate) struct EngineAddArgs {
     #[arg(long)]
     pub(crate) no_trial: bool,
     #[command(flatten)]
-    pub(crate) host: EngineOptions,
+    pub(crate) host: EngineFolderOptions,
 }
 
 /// An engine and its version.

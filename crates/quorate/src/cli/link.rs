@@ -6,13 +6,13 @@ use jiff::SignedDuration;
 use quorate_base::RegionName;
 use quorate_installation::region_links::DELAY_MS_MAX;
 
-use crate::cli::{DataFolderOption, ShowArgs};
+use crate::cli::{DataFolderOption, RegionOutputArgs};
 
 /// Commands for the links between regions.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LinkCommand {
     /// Show each direction: open, cut or slow
-    List(ShowArgs),
+    List(RegionOutputArgs),
     /// Block all writes between two regions
     Cut(RegionPairArgs),
     /// Delay each message between two regions

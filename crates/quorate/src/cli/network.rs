@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use quorate_base::RegionName;
 use quorate_network::AddressRange;
 
-use crate::cli::{DataFolderOption, ShowArgs};
+use crate::cli::{DataFolderOption, RegionOutputArgs};
 
 /// The subcommands of `quorate endpoints`.
 #[derive(Debug, Subcommand)]
@@ -39,7 +39,7 @@ pub(crate) enum SecurityGroupCommand {
     /// Define a group and add sources to it. Resources that name the group then admit no others
     Allow {
         #[command(flatten)]
-        group: SecurityGroupOption,
+        group: SecurityGroupSelector,
         /// Addresses or networks, as in 10.0.1.0/24
         #[arg(value_name = "SOURCE")]
         sources: Vec<AddressRange>,
@@ -47,20 +47,20 @@ pub(crate) enum SecurityGroupCommand {
     /// Remove sources from a group, and cut their connections
     Revoke {
         #[command(flatten)]
-        group: SecurityGroupOption,
+        group: SecurityGroupSelector,
         /// Addresses or networks, as they were allowed
         #[arg(value_name = "SOURCE", required = true)]
         sources: Vec<AddressRange>,
     },
     /// Make a group undefined again, so that it has no effect
-    Delete(SecurityGroupOption),
+    Delete(SecurityGroupSelector),
     /// List the groups with their sources and resources
-    List(ShowArgs),
+    List(RegionOutputArgs),
 }
 
 /// One security group of a region.
 #[derive(Debug, Args)]
-pub(crate) struct SecurityGroupOption {
+pub(crate) struct SecurityGroupSelector {
     /// The group's id, as resources name it: sg-app
     #[arg(value_name = "GROUP")]
     pub(crate) id: String,

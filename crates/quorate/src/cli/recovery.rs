@@ -5,13 +5,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::cli::{DataFolderOption, ShowArgs};
+use crate::cli::{DataFolderOption, RegionOutputArgs};
 
 /// Options of `backups`.
 #[derive(Debug, Args)]
 pub(crate) struct BackupsArgs {
     #[command(flatten)]
-    pub(crate) show: ShowArgs,
+    pub(crate) show: RegionOutputArgs,
     /// Read this archive, without a region: a folder, s3://BUCKET/PREFIX, or a configuration file that names it
     #[arg(long, value_name = "PLACE")]
     pub(crate) archive: Option<PathBuf>,

@@ -28,7 +28,7 @@ pub(crate) struct RegionAdminOptions {
 
 /// Selects the node, gateway or region that a token is for.
 #[derive(Debug, Args)]
-pub(crate) struct TokenHolderOption {
+pub(crate) struct TokenRecipientOption {
     /// The node that the token is for
     #[arg(
         long,
@@ -64,7 +64,7 @@ pub(crate) enum RegionCommand {
         #[command(flatten)]
         admin: RegionAdminOptions,
         #[command(flatten)]
-        process: TokenHolderOption,
+        process: TokenRecipientOption,
         /// File to write, readable only by its owner
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
@@ -160,7 +160,7 @@ pub(crate) enum RegionCommand {
         #[command(flatten)]
         admin: RegionAdminOptions,
         #[command(flatten)]
-        process: TokenHolderOption,
+        process: TokenRecipientOption,
         /// File to write the token to, readable only by its owner
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
@@ -170,6 +170,6 @@ pub(crate) enum RegionCommand {
         #[command(flatten)]
         admin: RegionAdminOptions,
         #[command(flatten)]
-        process: TokenHolderOption,
+        process: TokenRecipientOption,
     },
 }

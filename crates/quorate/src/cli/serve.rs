@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 
 use quorate_base::RegionName;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 
 use crate::cli::DataFolderOption;
 
@@ -43,7 +43,10 @@ pub(crate) struct NodeAndGatewayOptions {
 }
 
 impl NodeAndGatewayOptions {
-    pub(crate) fn apply(&self, mut config: Config) -> anyhow::Result<Config> {
+    pub(crate) fn apply(
+        &self,
+        mut config: InstallationConfig,
+    ) -> anyhow::Result<InstallationConfig> {
         self.forward
             .iter()
             .for_each(|option| config.add_forward(option));
@@ -75,7 +78,7 @@ pub(crate) enum CompanionEmulator {
 
 /// Whether clients come through a container's published ports.
 #[derive(Debug, Clone, Copy, ValueEnum)]
-pub(crate) enum PublishPorts {
+pub(crate) enum PublishedPortsMode {
     /// Listen on all addresses
     Yes,
     /// Listen where the configuration says
@@ -130,7 +133,7 @@ pub(crate) struct UpArgs {
         value_name = "WHEN",
         default_value = "no"
     )]
-    pub(crate) publish: PublishPorts,
+    pub(crate) publish: PublishedPortsMode,
     /// Range of ports for endpoints [default when published: 15432-15463]
     #[arg(long, env = "QUORATE_ENDPOINT_PORTS", value_name = "FIRST-LAST", value_parser = port_range)]
     pub(crate) endpoint_ports: Option<(u16, u16)>,

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::cli::ShowArgs;
+use crate::cli::RegionOutputArgs;
 
 /// Options of `top`.
 #[derive(Debug, Args)]
@@ -16,5 +16,5 @@ pub(crate) struct TopArgs {
     #[arg(long, value_name = "SESSION")]
     pub(crate) end: Option<u64>,
     #[command(flatten)]
-    pub(crate) show: ShowArgs,
+    pub(crate) show: RegionOutputArgs,
 }

@@ -5,12 +5,12 @@ use std::path::Path;
 use anyhow::{Context, bail, ensure};
 use serde::Serialize;
 
-use quorate_archive::{Archive, ArchiveConfig, ArchiveError, S3Config};
+use quorate_archive::{Archive, ArchiveBucketConfig, ArchiveConfig, ArchiveError};
 use quorate_base::{RegionName, UnixMillis};
-use quorate_cipher::Key;
-use quorate_installation::config::Config;
-use quorate_installation::host::load_config;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_cipher::EncryptionKey;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::host_setup::load_config;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_rds::model::reported_name;
 use quorate_recovery::{
     CatalogBackup, ListedBackup, fetch_backup, flush, keys_of_copies, read_key, verify_backup,
@@ -20,16 +20,16 @@ use crate::cli::BackupsArgs;
 use crate::output::{print_json, print_table, say};
 
 #[derive(Serialize)]
-struct CatalogTimelineView {
+struct TimelineListingRow {
     region: RegionName,
     history: String,
     since: UnixMillis,
     written_at: UnixMillis,
-    backups: Vec<BackupView>,
+    backups: Vec<ArchivedBackupRow>,
 }
 
 #[derive(Serialize)]
-struct BackupView {
+struct ArchivedBackupRow {
     #[serde(flatten)]
     listed: ListedBackup,
     /// The first fault that `--verify` found.
@@ -79,7 +79,7 @@ pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Re
                     copy.history
                 );
             }
-            backups.push(BackupView {
+            backups.push(ArchivedBackupRow {
                 listed,
                 damage: verified.err().map(|why| why.to_string()),
             });
@@ -91,7 +91,7 @@ pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Re
             written_at,
             ..
         } = copy;
-        views.push(CatalogTimelineView {
+        views.push(TimelineListingRow {
             region,
             history,
             since,
@@ -121,7 +121,7 @@ fn unlock(
     archive: Archive,
     copies: &[CatalogBackup],
     args: &BackupsArgs,
-) -> anyhow::Result<(Archive, Option<Key>)> {
+) -> anyhow::Result<(Archive, Option<EncryptionKey>)> {
     let own = args.show.data.layout()?.archive_key();
     let reads_objects = args.verify || args.fetch.is_some();
     let Some(file) = args
@@ -144,7 +144,7 @@ fn unlock(
 /// variables.
 fn config_of(place: &Path) -> anyhow::Result<ArchiveConfig> {
     if place.is_file() {
-        return Config::load(Some(place))?
+        return InstallationConfig::load(Some(place))?
             .archive
             .with_context(|| format!("{} names no archive", place.display()));
     }
@@ -153,7 +153,7 @@ fn config_of(place: &Path) -> anyhow::Result<ArchiveConfig> {
     };
     let variable = |names: [&str; 2]| names.iter().find_map(|name| std::env::var(name).ok());
     let mut parts = path.trim_end_matches('/').splitn(2, '/');
-    Ok(ArchiveConfig::S3(S3Config {
+    Ok(ArchiveConfig::S3(ArchiveBucketConfig {
         bucket: parts.next().unwrap_or_default().to_owned(),
         prefix: parts.next().map(str::parse).transpose()?,
         region: variable(["AWS_REGION", "AWS_DEFAULT_REGION"])
@@ -166,8 +166,8 @@ fn config_of(place: &Path) -> anyhow::Result<ArchiveConfig> {
     }))
 }
 
-fn print_history(view: &CatalogTimelineView, is_verified: bool) {
-    let CatalogTimelineView {
+fn print_history(view: &TimelineListingRow, is_verified: bool) {
+    let TimelineListingRow {
         region,
         history,
         since,
@@ -177,7 +177,7 @@ fn print_history(view: &CatalogTimelineView, is_verified: bool) {
     say(&format!(
         "{region}, history {history}, from {since} to {written_at}"
     ));
-    let row = |BackupView { listed, damage }: &BackupView| {
+    let row = |ArchivedBackupRow { listed, damage }: &ArchivedBackupRow| {
         let backup = &listed.backup;
         [
             listed.kind.to_owned(),
@@ -210,7 +210,7 @@ fn print_history(view: &CatalogTimelineView, is_verified: bool) {
 async fn fetch(
     archive: &Archive,
     copies: &[CatalogBackup],
-    key: Option<&Key>,
+    key: Option<&EncryptionKey>,
     wanted: &str,
     args: &BackupsArgs,
 ) -> anyhow::Result<()> {
@@ -239,7 +239,8 @@ async fn fetch(
         ),
     };
     let layout = args.show.data.layout()?;
-    let region = GatewayRegion::follow(&layout, &layout.pick_region(args.show.region.clone())?)?;
+    let region =
+        GatewayRegionClients::follow(&layout, &layout.pick_region(args.show.region.clone())?)?;
     // Back up the catalog first: the archive may have no record of a new region yet.
     flush(&region).await;
     let own = load_config(&layout, args.config.as_deref())?.archive;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use quorate_cloudtrail::{EventFilter, user_name};
+use quorate_cloudtrail::{AuditLookupFilter, user_name};
 use quorate_wire::client::text;
 
 use crate::cli::AuditArgs;
@@ -16,14 +16,14 @@ pub(crate) async fn audit(args: AuditArgs) -> anyhow::Result<()> {
         ("EventName", args.event),
         ("ResourceName", args.resource),
     ];
-    let lookup = EventFilter {
+    let lookup = AuditLookupFilter {
         attributes: filters
             .into_iter()
             .filter_map(|(name, value)| Some((name.to_owned(), value?)))
             .collect(),
         only_refused: args.refused,
         limit: args.limit,
-        ..EventFilter::default()
+        ..AuditLookupFilter::default()
     };
     let mut found = Vec::new();
     for region in args.show.follow_regions()? {

@@ -2,7 +2,7 @@
 
 use quorate_base::UnixMillis;
 
-use crate::backups::{self, BackupRow};
+use crate::backup_status::{self, BackupStatusRow};
 use crate::cli::BackupsArgs;
 use crate::output::{print_json, print_table};
 
@@ -13,7 +13,7 @@ pub(crate) async fn show_backups(args: BackupsArgs) -> anyhow::Result<()> {
     }
     let mut rows = Vec::new();
     for region in args.show.follow_regions()? {
-        rows.extend(backups::rows(&region).await?);
+        rows.extend(backup_status::rows(&region).await?);
     }
     if args.show.json {
         return print_json(&rows);
@@ -22,7 +22,7 @@ pub(crate) async fn show_backups(args: BackupsArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn print_rows(rows: Vec<BackupRow>) {
+fn print_rows(rows: Vec<BackupStatusRow>) {
     let rows = rows.into_iter().map(|row| {
         let time = |millis: Option<UnixMillis>| {
             millis.map_or_else(|| String::from("-"), |at| at.to_string())

@@ -2,18 +2,18 @@
 
 use anyhow::{Context, ensure};
 
-use quorate_installation::host::load_config;
+use quorate_installation::host_setup::load_config;
 
 use super::env::gateway_of;
-use crate::cli::{CopiesArgs, ScrubArgs, ShowArgs};
-use crate::copies::{CopyRow, RegionNodes, ReplicatedResource, ScrubRow};
+use crate::cli::{CopiesArgs, RegionOutputArgs, ScrubArgs};
+use crate::copies::{CopyRow, RegionWithLiveNodes, ReplicatedResource, ScrubRow};
 use crate::output::{print_json, print_table, say};
 
-async fn find(show: &ShowArgs, name: &str) -> anyhow::Result<ReplicatedResource> {
+async fn find(show: &RegionOutputArgs, name: &str) -> anyhow::Result<ReplicatedResource> {
     let account = load_config(&show.data.layout()?, None)?.account_id;
     let mut regions = Vec::new();
     for region in show.follow_regions()? {
-        regions.push(RegionNodes::read(&region, &account).await?);
+        regions.push(RegionWithLiveNodes::read(&region, &account).await?);
     }
     ReplicatedResource::find(&regions, name).await
 }
@@ -62,7 +62,7 @@ fn cells_of(row: CopyRow) -> [String; 5] {
 }
 
 async fn open(
-    show: &ShowArgs,
+    show: &RegionOutputArgs,
     resource: &ReplicatedResource,
     id: u64,
     name: &str,

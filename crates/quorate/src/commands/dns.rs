@@ -11,8 +11,8 @@ use anyhow::{Context, ensure};
 
 use quorate_control::{Endpoint, NAME_DOMAINS, configuration_alias, endpoint_name};
 use quorate_gateway::dns::{ResolverMechanism, remove_hosts};
-use quorate_installation::layout::{DataFolder, RunningProcess};
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::layout::{DataFolder, RunningProcessRecord};
+use quorate_installation::region_clients::GatewayRegionClients;
 
 use crate::cli::{DnsArgs, DnsMechanism};
 use crate::output::{print_table, say};
@@ -43,13 +43,15 @@ pub(crate) async fn dns(args: &DnsArgs) -> anyhow::Result<()> {
 
 async fn show(
     layout: &DataFolder,
-    running: &RunningProcess,
+    running: &RunningProcessRecord,
     server: SocketAddr,
 ) -> anyhow::Result<()> {
     let shared = running.endpoint_address.context("restart the gateway")?;
     let mut rows = Vec::new();
     for region in &running.regions {
-        let catalog = GatewayRegion::follow(layout, region)?.remote.catalog();
+        let catalog = GatewayRegionClients::follow(layout, region)?
+            .remote
+            .catalog();
         for endpoint in catalog.list::<Endpoint>().await? {
             let address = endpoint.record.at.on(shared).ip();
             let alias = endpoint

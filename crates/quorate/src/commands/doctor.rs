@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use quorate_installation::config::Config;
-use quorate_installation::host::load_config;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::host_setup::load_config;
 use quorate_views::doctor::{DoctorFinding, FindingSeverity, examine};
 
 use crate::cli::{DoctorArgs, GreetArgs};
@@ -50,7 +50,7 @@ fn show(finding: &DoctorFinding) {
 
 /// Prints the startup message of a `quorate up` that runs elsewhere, as under systemd.
 pub(crate) async fn greet(args: GreetArgs) -> anyhow::Result<()> {
-    let config = Config::load(args.config.as_deref())?;
+    let config = InstallationConfig::load(args.config.as_deref())?;
     let layout = args.data.layout()?;
     let began = Instant::now();
     let patience = Duration::from_secs(args.wait);

@@ -9,20 +9,21 @@ use rand::RngExt;
 use serde::Serialize;
 
 use quorate_drills::{
-    DrillRegion, DrillVerdict, DynamoDbDrill, DynamoDbVerdict, EXIT_NOT_RUN, FalseFailoverVerdict,
-    GlobalDrill, GlobalVerdict, MultiAzDrill, RegionLossVerdict, ScalingVerdict, WorkloadConfig,
-    run_calm, run_dynamodb, run_global, run_lost_region, run_multi_az, run_scaling,
+    AutoScalingVerdict, DrillRegion, DynamoDbDrillConfig, DynamoDbVerdict, EXIT_NOT_RUN,
+    FalseFailoverVerdict, GlobalTableDrillConfig, GlobalTableVerdict, MultiAzDrillConfig,
+    MultiAzVerdict, RegionLossVerdict, WorkloadConfig, run_calm, run_dynamodb, run_global,
+    run_lost_region, run_multi_az, run_scaling,
 };
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_live::drill::{
-    BackgroundLoad, LiveCluster, LiveGlobalTable, LiveRegion, LiveRegionPair, LiveResources,
-    LiveTable, TemporaryRegion, ZoneFaults,
+    AuroraDrillRegion, BackgroundLoad, FalseFailoverFixture, InstanceDrillRegion, LiveGlobalTable,
+    LiveRegionPair, LiveTable, TemporaryRegion, ZoneFaultInjector,
 };
 
 use crate::cli::{
-    CalmDrillArgs, DataFolderOption, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs,
-    MultiAzArgs, RegionDrillArgs,
+    DataFolderOption, DrillArgs, DrillCommand, DynamoDbDrillArgs, FalseFailoverDrillArgs,
+    GlobalTableDrillArgs, MultiAzDrillArgs, RegionLossDrillArgs,
 };
 use crate::output::{print_json, say};
 
@@ -33,14 +34,14 @@ const OWN_REGIONS: &[&str] = &["us-east-1", "eu-west-1"];
 pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
     match args.command {
         DrillCommand::MultiAz(args) => failover(&args, |region| region).await,
-        DrillCommand::Aurora(args) => failover(&args, LiveCluster).await,
+        DrillCommand::Aurora(args) => failover(&args, AuroraDrillRegion).await,
         DrillCommand::Scaling { json } => {
-            show(scaling(json).await, ScalingVerdict::exit_status, json)
+            show(scaling(json).await, AutoScalingVerdict::exit_status, json)
         }
         DrillCommand::Global(args) => {
             let run = async |layout: DataFolder| global(&layout, &args).await;
             let verdict = in_region(args.own.then_some(OWN_REGIONS), &args.data, run).await;
-            show(verdict, GlobalVerdict::exit_status, args.json)
+            show(verdict, GlobalTableVerdict::exit_status, args.json)
         }
         DrillCommand::Region(args) => {
             let run = async |layout: DataFolder| lost_region(&layout, &args).await;
@@ -108,10 +109,10 @@ fn timeline_printer(json: bool) -> impl Fn(u64, &str) + Send + Sync {
 
 /// Runs a failover drill against the DB instance or cluster that `subject` creates in a region.
 async fn failover<R: DrillRegion>(
-    args: &MultiAzArgs,
-    subject: fn(LiveRegion) -> R,
+    args: &MultiAzDrillArgs,
+    subject: fn(InstanceDrillRegion) -> R,
 ) -> anyhow::Result<ExitCode> {
-    let drill = MultiAzDrill {
+    let drill = MultiAzDrillConfig {
         fault: args.fault,
         workload: WorkloadConfig {
             clients: args.clients,
@@ -119,27 +120,33 @@ async fn failover<R: DrillRegion>(
         },
         undisturbed: Duration::from_secs(args.seconds),
         away: Duration::from_secs(args.seconds),
-        ..MultiAzDrill::default()
+        ..MultiAzDrillConfig::default()
     };
     let run = async |layout: DataFolder| {
-        let region =
-            LiveRegion::open(&layout, &Config::load(args.config.as_deref())?, args.engine)?;
+        let region = InstanceDrillRegion::open(
+            &layout,
+            &InstallationConfig::load(args.config.as_deref())?,
+            args.engine,
+        )?;
         run_multi_az(
             &subject(region),
-            &ZoneFaults { layout },
+            &ZoneFaultInjector { layout },
             &drill,
             &timeline_printer(args.json),
         )
         .await
     };
     let verdict = in_region(args.own.then_some(&OWN_REGIONS[..1]), &args.data, run).await;
-    show(verdict, DrillVerdict::exit_status, args.json)
+    show(verdict, MultiAzVerdict::exit_status, args.json)
 }
 
-async fn calm(layout: &DataFolder, args: &CalmDrillArgs) -> anyhow::Result<FalseFailoverVerdict> {
-    let config = Config::load(args.config.as_deref())?;
-    let region = LiveResources::begin(layout, &config).await?;
-    let faults = ZoneFaults {
+async fn calm(
+    layout: &DataFolder,
+    args: &FalseFailoverDrillArgs,
+) -> anyhow::Result<FalseFailoverVerdict> {
+    let config = InstallationConfig::load(args.config.as_deref())?;
+    let region = FalseFailoverFixture::begin(layout, &config).await?;
+    let faults = ZoneFaultInjector {
         layout: layout.clone(),
     };
     let verdict = async {
@@ -165,10 +172,10 @@ async fn dynamodb(
     args: &DynamoDbDrillArgs,
 ) -> anyhow::Result<DynamoDbVerdict> {
     let table = Arc::new(LiveTable::open(layout)?);
-    let faults = ZoneFaults {
+    let faults = ZoneFaultInjector {
         layout: layout.clone(),
     };
-    let drill = DynamoDbDrill {
+    let drill = DynamoDbDrillConfig {
         fault: args.fault.0,
         clients: args.clients,
         each: Duration::from_secs(args.seconds),
@@ -180,7 +187,7 @@ async fn dynamodb(
     run_dynamodb(table, &faults, &drill, &timeline_printer(args.json)).await
 }
 
-async fn scaling(json: bool) -> anyhow::Result<ScalingVerdict> {
+async fn scaling(json: bool) -> anyhow::Result<AutoScalingVerdict> {
     let region = TemporaryRegion::start_accelerated(&OWN_REGIONS[..1]).await?;
     let layout = region.layout()?;
     let table = Arc::new(LiveTable::open(&layout)?);
@@ -188,7 +195,7 @@ async fn scaling(json: bool) -> anyhow::Result<ScalingVerdict> {
     let verdict = run_scaling(
         table.clone(),
         async || table.write_capacity().await,
-        &ZoneFaults { layout },
+        &ZoneFaultInjector { layout },
         &timeline_printer(json),
     )
     .await;
@@ -196,9 +203,12 @@ async fn scaling(json: bool) -> anyhow::Result<ScalingVerdict> {
     verdict
 }
 
-async fn global(layout: &DataFolder, args: &GlobalDrillArgs) -> anyhow::Result<GlobalVerdict> {
+async fn global(
+    layout: &DataFolder,
+    args: &GlobalTableDrillArgs,
+) -> anyhow::Result<GlobalTableVerdict> {
     let table = LiveGlobalTable::create(layout).await?;
-    let drill = GlobalDrill {
+    let drill = GlobalTableDrillConfig {
         clients: args.clients,
         cut: Duration::from_secs(args.seconds),
     };
@@ -214,10 +224,13 @@ async fn global(layout: &DataFolder, args: &GlobalDrillArgs) -> anyhow::Result<G
 
 async fn lost_region(
     layout: &DataFolder,
-    args: &RegionDrillArgs,
+    args: &RegionLossDrillArgs,
 ) -> anyhow::Result<RegionLossVerdict> {
-    let regions =
-        LiveRegionPair::open(layout, &Config::load(args.config.as_deref())?, args.engine)?;
+    let regions = LiveRegionPair::open(
+        layout,
+        &InstallationConfig::load(args.config.as_deref())?,
+        args.engine,
+    )?;
     let on_progress = timeline_printer(args.json);
     // Catch Ctrl-C to clean up: the killed region may hold the user's own databases too.
     let verdict = tokio::select! {

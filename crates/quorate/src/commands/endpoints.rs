@@ -5,12 +5,14 @@ use std::net::IpAddr;
 
 use anyhow::{Context, bail};
 
-use quorate_control::{CatalogError, EndpointAddress, NetworkExposure, Txn};
+use quorate_control::{CatalogError, EndpointAddress, ResourceNetworkExposure, Txn};
 use quorate_floating::find_occupied;
-use quorate_installation::host::load_config;
-use quorate_installation::network::{EXPOSING_SERVICES, read_status};
-use quorate_installation::region_clients::GatewayRegion;
-use quorate_network::{AddressAllocator, ApiAddress, EndpointMove, MovePlanner, RegionHosts};
+use quorate_installation::host_setup::load_config;
+use quorate_installation::network_settings::{EXPOSING_SERVICES, read_status};
+use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_network::{
+    AddressAllocator, ApiAddress, EndpointMove, EndpointMovePlanner, RegionHostSettings,
+};
 
 use crate::cli::{EndpointsCommand, EndpointsMoveArgs};
 use crate::output::{print_table, say};
@@ -24,7 +26,7 @@ const ATTEMPTS_MAX: usize = 10;
 pub(crate) async fn endpoints(command: EndpointsCommand) -> anyhow::Result<()> {
     let EndpointsCommand::Move(mut args) = command;
     let layout = args.data.layout()?;
-    let region = GatewayRegion::follow(&layout, &layout.pick_region(args.region.clone())?)?;
+    let region = GatewayRegionClients::follow(&layout, &layout.pick_region(args.region.clone())?)?;
     let status = read_status(&region.remote).await?;
     let taken = status.addresses.iter().filter(|it| it.rival.is_some());
     let mut mover = EndpointMover {
@@ -57,7 +59,7 @@ pub(crate) async fn endpoints(command: EndpointsCommand) -> anyhow::Result<()> {
 }
 
 struct EndpointMover {
-    region: GatewayRegion,
+    region: GatewayRegionClients,
     /// The addresses at which other machines answer.
     occupied: BTreeSet<IpAddr>,
     ports: (u16, u16),
@@ -100,7 +102,7 @@ impl EndpointMover {
         if allocator.offers(from) {
             return Ok(None);
         }
-        let hosts = RegionHosts::read(catalog.view())?;
+        let hosts = RegionHostSettings::read(catalog.view())?;
         for to in allocator.spare() {
             let found = find_occupied(&hosts, &self.region.caller, &[to]).await;
             if found.context(NO_PROBE)?.is_empty() {
@@ -127,8 +129,11 @@ impl EndpointMover {
         let catalog = self.region.remote.catalog();
         loop {
             let view = catalog.current_view().await?;
-            let mut planner =
-                MovePlanner::read(view, self.occupied.clone(), self.ports.0..=self.ports.1)?;
+            let mut planner = EndpointMovePlanner::read(
+                view,
+                self.occupied.clone(),
+                self.ports.0..=self.ports.1,
+            )?;
             let spare = planner.spare();
             let mut moves = Vec::new();
             for exposure in choose(EXPOSING_SERVICES.exposures(view)?, args)? {
@@ -140,8 +145,12 @@ impl EndpointMover {
             if unknown.is_empty() {
                 return Ok(moves);
             }
-            let found =
-                find_occupied(&RegionHosts::read(view)?, &self.region.caller, &unknown).await;
+            let found = find_occupied(
+                &RegionHostSettings::read(view)?,
+                &self.region.caller,
+                &unknown,
+            )
+            .await;
             let found = found.context(NO_PROBE)?;
             free.extend(unknown.into_iter().filter(|it| !found.contains(it)));
             self.occupied.extend(found);
@@ -151,9 +160,9 @@ impl EndpointMover {
 
 /// The resources that the command names.
 fn choose(
-    mut all: Vec<NetworkExposure>,
+    mut all: Vec<ResourceNetworkExposure>,
     args: &EndpointsMoveArgs,
-) -> anyhow::Result<Vec<NetworkExposure>> {
+) -> anyhow::Result<Vec<ResourceNetworkExposure>> {
     let mut chosen = BTreeSet::new();
     for name in &args.resources {
         let name = name.to_lowercase();

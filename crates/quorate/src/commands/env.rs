@@ -8,12 +8,12 @@ use std::time::Duration;
 use anyhow::Context;
 
 use quorate_base::RegionName;
-use quorate_gateway::front_door::AccessKeyRecord;
+use quorate_gateway::front_door::AdminAccessKeyRecord;
 use quorate_installation::ca_bundle;
 use quorate_installation::client::ApiClient;
-use quorate_installation::host::host_config;
+use quorate_installation::host_setup::host_config;
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::tls::ApiTlsSettings;
 use quorate_region::ProcessIdentity;
 
@@ -111,7 +111,7 @@ async fn floating_api(
     if client.api.ip().is_loopback() && host_config(layout).is_none() {
         return Ok(None);
     }
-    let catalog = GatewayRegion::follow(layout, &client.region)?
+    let catalog = GatewayRegionClients::follow(layout, &client.region)?
         .remote
         .catalog();
     let view = tokio::time::timeout(QUORUM_WAIT, catalog.current_view()).await;
@@ -196,10 +196,12 @@ async fn is_deleted(
     if host_config(layout).is_none() {
         return Ok(false);
     }
-    let catalog = GatewayRegion::follow(layout, region)?.remote.catalog();
+    let catalog = GatewayRegionClients::follow(layout, region)?
+        .remote
+        .catalog();
     let read = tokio::time::timeout(
         QUORUM_WAIT,
-        catalog.read::<AccessKeyRecord>(&key.access_key_id),
+        catalog.read::<AdminAccessKeyRecord>(&key.access_key_id),
     )
     .await;
     Ok(matches!(read, Ok(Ok(None))))
@@ -210,13 +212,15 @@ async fn from_catalog(
     layout: &DataFolder,
     region: &RegionName,
 ) -> anyhow::Result<(SocketAddr, ApiTlsSettings, InitialAccessKey)> {
-    let catalog = GatewayRegion::follow(layout, region)?.remote.catalog();
+    let catalog = GatewayRegionClients::follow(layout, region)?
+        .remote
+        .catalog();
     let gateways = catalog.list::<GatewayRecord>().await?;
     let gateways = gateways.into_iter().map(|stored| stored.record).collect();
     let GatewayRecord { api, tls, .. } = gateway_registry::newest(gateways).with_context(|| {
         format!("no gateway of {region} has run yet: start one with `quorate gateway`")
     })?;
-    let keys = catalog.list::<AccessKeyRecord>().await?;
+    let keys = catalog.list::<AdminAccessKeyRecord>().await?;
     let key = keys
         .into_iter()
         .min_by_key(|key| key.record.created_at)

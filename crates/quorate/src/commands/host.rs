@@ -5,17 +5,17 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
 
-use quorate_gateway::front_door::AccessKeyRecord;
-use quorate_installation::config::Config;
-use quorate_installation::host::{
+use quorate_gateway::front_door::AdminAccessKeyRecord;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::host_setup::{
     HostInvitation, INVITATION_BYTES_MAX, InvitationIssuer, config_file, map_hosts,
 };
 use quorate_installation::layout::DataFolder;
-use quorate_installation::network::read_status;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::network_settings::read_status;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_setup::{create_region, ensure_credentials, load_ca};
 use quorate_network::{EndpointNaming, NetworkWarning};
-use quorate_region::NodeDirectory;
+use quorate_region::NodeDirectoryUpdates;
 
 use super::serve::{only_node, run_gateway};
 use crate::cli::HostArgs;
@@ -59,7 +59,7 @@ pub(crate) async fn host(args: HostArgs) -> anyhow::Result<()> {
         return start_service();
     }
     let _lock = layout.take_lock()?;
-    let mut config = Config::load(Some(&config_file(&layout)))?;
+    let mut config = InstallationConfig::load(Some(&config_file(&layout)))?;
     config.is_host = true;
     cpu_priority::claim_share();
     let stop = shutdown::of_node(false)?;
@@ -89,7 +89,7 @@ fn renew(layout: &DataFolder) -> anyhow::Result<bool> {
 
 fn create(layout: &DataFolder, args: &HostArgs) -> anyhow::Result<()> {
     let map = map_hosts(&args.region, &args.new)?;
-    let mut shared = Config::load(args.config.as_deref())?;
+    let mut shared = InstallationConfig::load(args.config.as_deref())?;
     if !args.floating_addresses.is_empty() {
         shared
             .floating_addresses
@@ -104,7 +104,7 @@ fn create(layout: &DataFolder, args: &HostArgs) -> anyhow::Result<()> {
     let inviter = InvitationIssuer {
         ca: &load_ca(layout, &map.region)?,
         map: &map,
-        directory: &NodeDirectory::default(),
+        directory: &NodeDirectoryUpdates::default(),
         config: args.config.as_deref(),
         floating_addresses: &args.floating_addresses,
     };
@@ -163,13 +163,13 @@ fn read_invitation() -> anyhow::Result<HostInvitation> {
 }
 
 /// Creates a new region's first access key, and the encryption key of its backup archive.
-async fn make_keys(layout: &DataFolder, config: &Config) -> anyhow::Result<()> {
-    let region = GatewayRegion::follow(layout, &layout.pick_region(None)?)?;
+async fn make_keys(layout: &DataFolder, config: &InstallationConfig) -> anyhow::Result<()> {
+    let region = GatewayRegionClients::follow(layout, &layout.pick_region(None)?)?;
     if !layout.ca(region.name()).exists() {
         return Ok(());
     }
     let keys = loop {
-        match region.remote.catalog().list::<AccessKeyRecord>().await {
+        match region.remote.catalog().list::<AdminAccessKeyRecord>().await {
             Ok(keys) => break keys,
             Err(error) => tracing::info!(%error, "waiting for the other hosts"),
         }
@@ -200,7 +200,7 @@ async fn make_keys(layout: &DataFolder, config: &Config) -> anyhow::Result<()> {
 }
 
 /// Waits until a host holds the API's floating address, since endpoints get theirs only from then on.
-async fn announce_api(region: &GatewayRegion, config: &Config) {
+async fn announce_api(region: &GatewayRegionClients, config: &InstallationConfig) {
     let held = async {
         loop {
             match read_status(&region.remote).await {

@@ -4,14 +4,14 @@ use anyhow::{Context, ensure};
 use serde::Serialize;
 
 use quorate_base::{AccountId, RegionName, UnixMillis};
-use quorate_cloudtrail::{AuditEvent, AuditTrail};
+use quorate_cloudtrail::{AllRegionsAuditTrail, AuditEventBuilder};
 use quorate_control::{Catalog, Txn};
-use quorate_iam::{AccessKeyRecord, IamDirectory, KeyPermissions, UserKey};
+use quorate_iam::{AdminAccessKeyRecord, IamDirectory, LimitedAccessKey, LimitedKeyScope};
 use quorate_installation::access_keys;
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 
-use crate::cli::{CreateKeyArgs, KeysArgs, KeysCommand, ShowArgs};
+use crate::cli::{CreateKeyArgs, KeysArgs, KeysCommand, RegionOutputArgs};
 use crate::output::{print_json, print_table, say};
 
 #[derive(Serialize)]
@@ -32,7 +32,7 @@ pub(crate) async fn keys(args: KeysArgs) -> anyhow::Result<()> {
     }
 }
 
-fn directory(regions: &[GatewayRegion]) -> IamDirectory {
+fn directory(regions: &[GatewayRegionClients]) -> IamDirectory {
     IamDirectory::new(
         regions
             .iter()
@@ -41,14 +41,14 @@ fn directory(regions: &[GatewayRegion]) -> IamDirectory {
     )
 }
 
-fn credentials_of(key: UserKey) -> InitialAccessKey {
+fn credentials_of(key: LimitedAccessKey) -> InitialAccessKey {
     InitialAccessKey {
         access_key_id: key.id,
         secret_access_key: key.secret,
     }
 }
 
-async fn user_keys(regions: &[GatewayRegion]) -> anyhow::Result<Vec<UserKey>> {
+async fn user_keys(regions: &[GatewayRegionClients]) -> anyhow::Result<Vec<LimitedAccessKey>> {
     Ok(directory(regions)
         .change(|account| Ok(account.user_keys()))
         .await?)
@@ -60,7 +60,7 @@ pub(super) async fn of_user(
     region: &RegionName,
     id: &str,
 ) -> anyhow::Result<InitialAccessKey> {
-    let keys = user_keys(&[GatewayRegion::follow(layout, region)?]).await?;
+    let keys = user_keys(&[GatewayRegionClients::follow(layout, region)?]).await?;
     keys.into_iter()
         .find(|key| key.id == id)
         .map(credentials_of)
@@ -68,8 +68,12 @@ pub(super) async fn of_user(
 }
 
 /// The account for a new access key: that of the existing keys.
-async fn account_of(region: &GatewayRegion) -> anyhow::Result<AccountId> {
-    let known = region.remote.catalog().list::<AccessKeyRecord>().await?;
+async fn account_of(region: &GatewayRegionClients) -> anyhow::Result<AccountId> {
+    let known = region
+        .remote
+        .catalog()
+        .list::<AdminAccessKeyRecord>()
+        .await?;
     Ok(known
         .into_iter()
         .next()
@@ -78,10 +82,10 @@ async fn account_of(region: &GatewayRegion) -> anyhow::Result<AccountId> {
 }
 
 /// These commands bypass the gateway, so they write their own audit record.
-async fn record(region: &GatewayRegion, operation: &str, id: &str) -> anyhow::Result<()> {
-    let trail = AuditTrail::start([(region.name().clone(), region.remote.catalog())]);
+async fn record(region: &GatewayRegionClients, operation: &str, id: &str) -> anyhow::Result<()> {
+    let trail = AllRegionsAuditTrail::start([(region.name().clone(), region.remote.catalog())]);
     let mut event =
-        AuditEvent::of_command("iam", operation, region.name(), &account_of(region).await?);
+        AuditEventBuilder::of_command("iam", operation, region.name(), &account_of(region).await?);
     event.remark("accessKeyId", id);
     trail.keep(&event).await;
     Ok(())
@@ -91,7 +95,7 @@ async fn create(args: CreateKeyArgs) -> anyhow::Result<()> {
     let show = &args.show;
     let regions = args.show.follow_regions()?;
     let credentials = if args.read_only || !args.service.is_empty() || !args.table.is_empty() {
-        let limits = KeyPermissions {
+        let limits = LimitedKeyScope {
             is_read_only: args.read_only,
             services: args.service,
             tables: args.table,
@@ -129,11 +133,16 @@ async fn create(args: CreateKeyArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn list(show: &ShowArgs) -> anyhow::Result<()> {
+async fn list(show: &RegionOutputArgs) -> anyhow::Result<()> {
     let mut rows: Vec<AccessKeyRow> = Vec::new();
     let regions = show.follow_regions()?;
     for region in &regions {
-        for stored in region.remote.catalog().list::<AccessKeyRecord>().await? {
+        for stored in region
+            .remote
+            .catalog()
+            .list::<AdminAccessKeyRecord>()
+            .await?
+        {
             if !rows.iter().any(|row| row.access_key_id == stored.id) {
                 rows.push(AccessKeyRow {
                     access_key_id: stored.id,
@@ -170,12 +179,12 @@ async fn list(show: &ShowArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn delete(id: &str, show: &ShowArgs) -> anyhow::Result<()> {
+async fn delete(id: &str, show: &RegionOutputArgs) -> anyhow::Result<()> {
     let mut found = false;
     let regions = show.follow_regions()?;
     for region in &regions {
         let catalog: Catalog = region.remote.catalog();
-        let Some(stored) = catalog.read::<AccessKeyRecord>(id).await? else {
+        let Some(stored) = catalog.read::<AdminAccessKeyRecord>(id).await? else {
             continue;
         };
         catalog

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use quorate_base::RegionName;
 use quorate_control::{RegionLink, StoredRecord};
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_links;
 
 use crate::cli::{LinkCommand, RegionPairArgs};
@@ -35,7 +35,7 @@ pub(crate) async fn link(command: LinkCommand) -> anyhow::Result<()> {
 
 async fn change(ends: &RegionPairArgs, change: impl Fn(&mut RegionLink)) -> anyhow::Result<()> {
     let layout = ends.data.layout()?;
-    let mut regions = vec![GatewayRegion::follow(&layout, &ends.from)?];
+    let mut regions = vec![GatewayRegionClients::follow(&layout, &ends.from)?];
     if !ends.one_way {
         ensure!(
             layout.regions().contains(&ends.to),
@@ -43,7 +43,7 @@ async fn change(ends: &RegionPairArgs, change: impl Fn(&mut RegionLink)) -> anyh
             ends.to,
             layout.root().display()
         );
-        regions.push(GatewayRegion::follow(&layout, &ends.to)?);
+        regions.push(GatewayRegionClients::follow(&layout, &ends.to)?);
     }
     for (from, to) in regions.iter().zip([&ends.to, &ends.from]) {
         region_links::change(from, to, &change).await?;
@@ -51,7 +51,7 @@ async fn change(ends: &RegionPairArgs, change: impl Fn(&mut RegionLink)) -> anyh
     show(&regions, ends.json).await
 }
 
-async fn show(regions: &[GatewayRegion], json: bool) -> anyhow::Result<()> {
+async fn show(regions: &[GatewayRegionClients], json: bool) -> anyhow::Result<()> {
     let mut rows = Vec::new();
     for region in regions {
         for StoredRecord { id, record, .. } in region.remote.catalog().list::<RegionLink>().await? {

@@ -10,8 +10,8 @@ use anyhow::{Context, ensure};
 use comfy_table::Table;
 use comfy_table::presets::NOTHING;
 
-use quorate_drills::{COLUMNS, EXIT_NOT_RUN, ProveResults, Scenario};
-use quorate_installation::config::Config;
+use quorate_drills::{COLUMNS, EXIT_NOT_RUN, ProveResults, ProveScenario};
+use quorate_installation::config::InstallationConfig;
 use quorate_live::prove::ScenarioRunner;
 
 use crate::cli::ProveArgs;
@@ -36,7 +36,7 @@ fn complain(why: &anyhow::Error) {
 }
 
 async fn run(args: &ProveArgs) -> anyhow::Result<u8> {
-    let config = Config::load(args.config.as_deref())?;
+    let config = InstallationConfig::load(args.config.as_deref())?;
     ensure!(
         config.archive.is_none(),
         "the temporary regions would leave their backups in your archive: use a configuration without `archive`"
@@ -46,8 +46,8 @@ async fn run(args: &ProveArgs) -> anyhow::Result<u8> {
         let opened = OpenOptions::new().create(true).append(true).open(page);
         opened.with_context(|| cannot_write(page))?;
     }
-    let is_wanted = |row: &Scenario| args.only.is_empty() || args.only.contains(row);
-    let rows: Vec<Scenario> = Scenario::ALL.into_iter().filter(is_wanted).collect();
+    let is_wanted = |row: &ProveScenario| args.only.is_empty() || args.only.contains(row);
+    let rows: Vec<ProveScenario> = ProveScenario::ALL.into_iter().filter(is_wanted).collect();
     let phase = Duration::from_secs(args.seconds);
     let mut prover =
         ScenarioRunner::new(config, args.config.clone(), phase, shutdown::on_signals()?);
@@ -154,7 +154,7 @@ mod tests {
             });
             report
         };
-        let proof = ProveResults::new(String::new(), Scenario::ALL.map(measured).into());
+        let proof = ProveResults::new(String::new(), ProveScenario::ALL.map(measured).into());
         for (width, is_one_line) in [(120, true), (80, false)] {
             let text = text(&proof, width);
             assert!(text.lines().all(|line| line.len() <= width), "{text}");

@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 use anyhow::{anyhow, bail, ensure};
 
 use quorate_archive::{Archive, ArchiveConfig};
-use quorate_control::{AwaitedNodes, CatalogDraft, CatalogError, RestoreProgress};
-use quorate_installation::config::Config;
+use quorate_control::{AwaitedNodes, CatalogError, CatalogWorkingCopy, ResourceRestoreStage};
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::RootKeys;
-use quorate_installation::host::{InvitationIssuer, host_config};
+use quorate_installation::host_setup::{InvitationIssuer, host_config};
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_setup::{load_ca, load_map};
 use quorate_rds::model::reported_name;
 use quorate_recovery::{
-    RegionRestoreState, ResourceRecovery, RestoreOptions, flush, read_key, recreate_regions,
+    ExpectedResourceRecovery, RegionRestoreState, RestoreOptions, flush, read_key, recreate_regions,
 };
 
 use super::host::{host_command, print_invitations};
@@ -33,7 +33,7 @@ const NAMED_MAX: usize = 5;
 /// Restores the regions of an archive, or goes on with a restore that was interrupted.
 pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
-    let config = Config::load(args.config.as_deref())?;
+    let config = InstallationConfig::load(args.config.as_deref())?;
     let place = place_of(&args, &config, &layout)?;
     if RegionRestoreState::unfinished(&layout)?.is_empty() {
         let options = RestoreOptions {
@@ -83,14 +83,14 @@ pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
 fn invite_hosts(
     layout: &DataFolder,
     restoration: &RegionRestoreState,
-    config: &Config,
+    config: &InstallationConfig,
 ) -> anyhow::Result<()> {
     let name = &restoration.region;
     let map = load_map(layout, name)?;
     let inviter = InvitationIssuer {
         ca: &load_ca(layout, name)?,
         map: &map,
-        directory: &GatewayRegion::follow(layout, name)?
+        directory: &GatewayRegionClients::follow(layout, name)?
             .caller
             .directory()
             .current(),
@@ -110,7 +110,7 @@ fn invite_hosts(
 
 fn place_of(
     args: &RestoreArgs,
-    config: &Config,
+    config: &InstallationConfig,
     layout: &DataFolder,
 ) -> anyhow::Result<ArchiveConfig> {
     let own = config
@@ -157,12 +157,17 @@ async fn follow_all(
                 .iter()
                 .for_each(|node| say(&format!("  {}", layout.node(node).display())));
         }
-        let region = GatewayRegion::follow(layout, name)?;
+        let region = GatewayRegionClients::follow(layout, name)?;
         let states = follow(&region, &restoration.resources).await?;
         flush(&region).await;
         missing += states
             .iter()
-            .filter(|state| !matches!(state, RestoreProgress::Back | RestoreProgress::Later))
+            .filter(|state| {
+                !matches!(
+                    state,
+                    ResourceRestoreStage::Back | ResourceRestoreStage::Later
+                )
+            })
             .count();
         say("");
         let rows = restoration.resources.iter().zip(states).map(row);
@@ -195,9 +200,9 @@ async fn follow_all(
 
 /// Shows progress until no resource is still being restored.
 async fn follow(
-    region: &GatewayRegion,
-    resources: &[ResourceRecovery],
-) -> anyhow::Result<Vec<RestoreProgress>> {
+    region: &GatewayRegionClients,
+    resources: &[ExpectedResourceRecovery],
+) -> anyhow::Result<Vec<ResourceRestoreStage>> {
     let catalog = region.remote.catalog();
     let began = Instant::now();
     let mut text = String::new();
@@ -210,7 +215,7 @@ async fn follow(
             }
             Err(error) => return Err(error.into()),
             Ok(None) => {
-                let now = CatalogDraft::of(catalog.view());
+                let now = CatalogWorkingCopy::of(catalog.view());
                 let states = resources
                     .iter()
                     .map(|resource| resource.progress(&now))
@@ -219,10 +224,10 @@ async fn follow(
                     .iter()
                     .zip(&mut placeable_since)
                     .map(|(state, since)| match state {
-                        RestoreProgress::Unplaced(_) => {
+                        ResourceRestoreStage::Unplaced(_) => {
                             since.get_or_insert_with(Instant::now).elapsed() < PLACING_MAX
                         }
-                        state => *state == RestoreProgress::UnderWay,
+                        state => *state == ResourceRestoreStage::UnderWay,
                     });
                 let open = resources
                     .iter()
@@ -248,16 +253,19 @@ async fn follow(
 }
 
 fn row(
-    (ResourceRecovery { kind, fate }, state): (&ResourceRecovery, RestoreProgress),
+    (ExpectedResourceRecovery { kind, fate }, state): (
+        &ExpectedResourceRecovery,
+        ResourceRestoreStage,
+    ),
 ) -> [String; 5] {
     let result = match state {
-        RestoreProgress::Back => String::from("back"),
-        RestoreProgress::Later => String::from("waits for a link to that region"),
-        RestoreProgress::UnderWay => String::from("under way"),
-        RestoreProgress::Unplaced(engine) => {
+        ResourceRestoreStage::Back => String::from("back"),
+        ResourceRestoreStage::Later => String::from("waits for a link to that region"),
+        ResourceRestoreStage::UnderWay => String::from("under way"),
+        ResourceRestoreStage::Unplaced(engine) => {
             format!("no node runs {engine}: see `quorate engine add`, then repeat this command")
         }
-        RestoreProgress::Failed(why) => {
+        ResourceRestoreStage::Failed(why) => {
             format!("FAILED: {}", why.as_deref().unwrap_or("its events say why"))
         }
     };

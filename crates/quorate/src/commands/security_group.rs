@@ -2,11 +2,11 @@
 
 use serde_json::json;
 
-use quorate_installation::network::read_status;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::network_settings::read_status;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_network::{NetworkStatus, SecurityGroupChange, SecurityGroupStatus};
 
-use crate::cli::{SecurityGroupCommand, SecurityGroupOption, ShowArgs};
+use crate::cli::{RegionOutputArgs, SecurityGroupCommand, SecurityGroupSelector};
 use crate::output::{print_json, print_table, say};
 
 /// Changes or lists security groups.
@@ -24,11 +24,11 @@ pub(crate) async fn security_group(command: SecurityGroupCommand) -> anyhow::Res
 }
 
 async fn change(
-    SecurityGroupOption { id, data, region }: SecurityGroupOption,
+    SecurityGroupSelector { id, data, region }: SecurityGroupSelector,
     change: SecurityGroupChange,
 ) -> anyhow::Result<()> {
     let layout = data.layout()?;
-    let region = GatewayRegion::follow(&layout, &layout.pick_region(region)?)?;
+    let region = GatewayRegionClients::follow(&layout, &layout.pick_region(region)?)?;
     let group = change.commit(&region.remote.catalog(), &id).await?;
     let status = read_status(&region.remote).await?;
     for node in &status.unreached {
@@ -53,7 +53,7 @@ async fn change(
     Ok(())
 }
 
-async fn list(args: ShowArgs) -> anyhow::Result<()> {
+async fn list(args: RegionOutputArgs) -> anyhow::Result<()> {
     let mut regions = Vec::new();
     for region in args.follow_regions()? {
         let status = read_status(&region.remote).await?;

@@ -7,18 +7,18 @@ use serde::Serialize;
 use quorate_base::{RegionName, ZoneName};
 use quorate_control::StoredRecord;
 use quorate_elasticache::agent::SENTINEL_CLIENT;
-use quorate_elasticache::model::NodeSentinels;
+use quorate_elasticache::model::NodeSentinelAddresses;
 
-use crate::cli::ShowArgs;
+use crate::cli::RegionOutputArgs;
 use crate::output::{print_json, print_table, say};
 
 #[derive(Serialize)]
 struct SentinelsOutput {
-    regions: Vec<RegionSentinels>,
+    regions: Vec<SentinelConnectionInfo>,
 }
 
 #[derive(Serialize)]
-struct RegionSentinels {
+struct SentinelConnectionInfo {
     region: RegionName,
     /// The Redis ACL user that may only query Sentinel.
     user: &'static str,
@@ -38,11 +38,15 @@ struct SentinelRow {
 }
 
 /// Shows the Sentinels of the regions, with the password that clients log in with.
-pub(crate) async fn show_sentinels(args: ShowArgs) -> anyhow::Result<()> {
+pub(crate) async fn show_sentinels(args: RegionOutputArgs) -> anyhow::Result<()> {
     let mut regions = Vec::new();
     for region in args.follow_regions()? {
-        let sentinels = region.remote.catalog().list::<NodeSentinels>().await?;
-        regions.push(RegionSentinels {
+        let sentinels = region
+            .remote
+            .catalog()
+            .list::<NodeSentinelAddresses>()
+            .await?;
+        regions.push(SentinelConnectionInfo {
             region: region.name().clone(),
             user: SENTINEL_CLIENT,
             password: sentinels.first().map(|s| s.record.client_password.clone()),
@@ -58,7 +62,7 @@ pub(crate) async fn show_sentinels(args: ShowArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn row(stored: StoredRecord<NodeSentinels>) -> SentinelRow {
+fn row(stored: StoredRecord<NodeSentinelAddresses>) -> SentinelRow {
     let node = stored.id.parse::<quorate_base::NodeId>().ok();
     SentinelRow {
         zone: node.map(|node| node.zone()),
@@ -68,7 +72,7 @@ fn row(stored: StoredRecord<NodeSentinels>) -> SentinelRow {
     }
 }
 
-fn show(region: &RegionSentinels) {
+fn show(region: &SentinelConnectionInfo) {
     let Some(password) = &region.password else {
         let none =
             "no Sentinels: they start with the first replication group that has automatic failover";

@@ -7,17 +7,17 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_archive::ArchiveConfig;
 use quorate_installation::access_keys;
-use quorate_installation::config::Config;
-use quorate_installation::host::{HostInvitation, config_file, host_config};
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::host_setup::{HostInvitation, config_file, host_config};
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_setup::make_open_folder;
-use quorate_region::{PeerRole, ProcessIdentity};
+use quorate_region::{ProcessIdentity, ProcessRole};
 
 use crate::catalog_reachability::{ReachabilityTiming, watch_reach};
 use crate::cli::{GatewayArgs, NodeArgs};
 use crate::cpu_priority;
-use crate::gateway::{ApiListener, Gateway};
+use crate::gateway::{BoundApiPort, Gateway};
 use crate::node;
 use crate::output::say;
 use crate::shutdown;
@@ -25,7 +25,9 @@ use crate::up::store_key;
 
 /// Runs one node.
 pub(crate) async fn node(args: NodeArgs) -> anyhow::Result<()> {
-    let mut config = args.shared.apply(Config::load(args.config.as_deref())?)?;
+    let mut config = args
+        .shared
+        .apply(InstallationConfig::load(args.config.as_deref())?)?;
     let archive = args.archive.map(ArchiveConfig::Folder);
     config.archive = config.archive.or(archive);
     let added = match args.engines {
@@ -50,7 +52,7 @@ pub(crate) async fn node(args: NodeArgs) -> anyhow::Result<()> {
     };
     // The host's own configuration names the region's gateways, which the engines' certificates need whatever file was given.
     if let Some(own) = host_config(&args.data.layout()?).filter(|_| !args.child) {
-        let mut names = Config::load(Some(&own))?.endpoint_names;
+        let mut names = InstallationConfig::load(Some(&own))?.endpoint_names;
         names.retain(|name| !config.endpoint_names.contains(name));
         config.endpoint_names.extend(names);
     }
@@ -62,7 +64,7 @@ pub(crate) async fn node(args: NodeArgs) -> anyhow::Result<()> {
 /// Sets up the node that a join token is for. Returns its folder, and whether it had not used this token before.
 fn join_node(layout: &DataFolder, token: &Path) -> anyhow::Result<(PathBuf, bool)> {
     let identity = read_token(token)?;
-    let PeerRole::Node(node) = &identity.role else {
+    let ProcessRole::Node(node) = &identity.role else {
         bail!("this token is for a gateway, not for a node")
     };
     let folder = layout.node(node);
@@ -124,13 +126,13 @@ pub(crate) async fn gateway(args: GatewayArgs) -> anyhow::Result<()> {
     let key = access_keys::chosen(options.key_file.as_deref())?;
     let mut config = options
         .shared
-        .apply(Config::load(options.config.as_deref())?)?;
+        .apply(InstallationConfig::load(options.config.as_deref())?)?;
     config.api = options.api.unwrap_or(config.api);
     let layout = args.data.layout()?;
     for token in &args.join {
         let identity = read_token(token)?;
         ensure!(
-            matches!(identity.role, PeerRole::Gateway(_)),
+            matches!(identity.role, ProcessRole::Gateway(_)),
             "this token is for a node, not for a gateway"
         );
         let region = identity.map.region.clone();
@@ -143,17 +145,17 @@ pub(crate) async fn gateway(args: GatewayArgs) -> anyhow::Result<()> {
 /// Runs a gateway for the regions that the data folder has joined, until `stop`.
 pub(super) async fn run_gateway(
     layout: &DataFolder,
-    config: &Config,
+    config: &InstallationConfig,
     key: Option<InitialAccessKey>,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    let regions = GatewayRegion::follow_all(layout)?;
+    let regions = GatewayRegionClients::follow_all(layout)?;
     ensure!(
         !regions.is_empty(),
         "no region was joined in {}: pass --join",
         layout.root().display()
     );
-    let (listener, serving) = ApiListener::open(config, &stop).await?;
+    let (listener, serving) = BoundApiPort::open(config, &stop).await?;
     let gateway = Gateway::start(layout, config, &listener, &regions, &stop).await?;
     listener.switch.connect(gateway.backends);
     layout.save_running(&gateway.running)?;

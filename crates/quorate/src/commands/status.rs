@@ -6,14 +6,14 @@ use std::net::{IpAddr, SocketAddr};
 use serde::Serialize;
 
 use quorate_dynamodb::status_report::{PartitionStatusReport, TableStatusReport};
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_network::{AddressStatus, NetworkStatus};
 use quorate_views::status::{
-    ClusterStatus, NodeStatus, RegionStatus, ResourceStatus, SentinelStatus, region_status,
+    ClusterStatus, MemberStatusRow, NodeSentinelStatus, NodeStatus, RegionStatus, region_status,
 };
 
 use super::security_group::show_open;
-use crate::cli::ShowArgs;
+use crate::cli::RegionOutputArgs;
 use crate::output::{print_json, print_table, say};
 
 #[derive(Serialize)]
@@ -24,7 +24,7 @@ struct StatusOutput {
 }
 
 /// Shows the regions of a data folder.
-pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
+pub(crate) async fn show_status(args: RegionOutputArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     layout.pick_region(args.region.clone())?;
     let running = layout.running();
@@ -33,7 +33,7 @@ pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
         if args.region.as_ref().is_some_and(|wanted| *wanted != region) {
             continue;
         }
-        let followed = GatewayRegion::follow(&layout, &region)?;
+        let followed = GatewayRegionClients::follow(&layout, &region)?;
         let surveyor = followed.partition_status_client();
         let mut status = region_status(&region, &followed.remote, Some(&surveyor)).await?;
         if let Some(running) = &running {
@@ -351,7 +351,7 @@ fn details(region: &RegionStatus) -> impl Iterator<Item = (&str, &str)> {
     clusters.chain(members.filter_map(|m| Some((m.id.as_str(), m.detail.as_deref()?))))
 }
 
-fn sentinel_row(sentinel: &SentinelStatus) -> [String; 4] {
+fn sentinel_row(sentinel: &NodeSentinelStatus) -> [String; 4] {
     let caches: Vec<String> = sentinel
         .caches
         .iter()
@@ -375,7 +375,7 @@ fn sentinel_row(sentinel: &SentinelStatus) -> [String; 4] {
     ]
 }
 
-fn resource_row(resource: &ResourceStatus, shared: Option<IpAddr>) -> [String; 10] {
+fn resource_row(resource: &MemberStatusRow, shared: Option<IpAddr>) -> [String; 10] {
     let lag = match (resource.lag_bytes, resource.lag_ms) {
         (Some(bytes), Some(ms)) => format!("{bytes} B, {}.{:03} s", ms / 1_000, ms % 1_000),
         (Some(bytes), None) => format!("{bytes} B"),

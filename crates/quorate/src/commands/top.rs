@@ -7,7 +7,7 @@ use anyhow::Context;
 use quorate_insights::{InsightsRegion, LoadOverview};
 
 use crate::cli::TopArgs;
-use crate::monitoring::insights_of;
+use crate::monitoring_wiring::insights_of;
 use crate::output::{print_json, print_table, say};
 
 const REFRESH_EVERY: Duration = Duration::from_secs(2);

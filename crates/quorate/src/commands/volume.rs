@@ -7,14 +7,14 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use quorate_base::RegionName;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_rds::clusters::model::SegmentCopyProgress;
 use quorate_views::status::{
-    ClusterVolume, ProtectionGroupStatus, SegmentHealthState, SegmentStatus, VolumeLogStatus,
+    ClusterVolumeStatus, ProtectionGroupStatus, SegmentHealthState, SegmentStatus, VolumeLogStatus,
     region_volumes,
 };
 
-use crate::cli::{ShowArgs, VolumeArgs, VolumeCommand};
+use crate::cli::{RegionOutputArgs, VolumeArgs, VolumeCommand};
 use crate::output::{print_json, print_table, say};
 
 /// The minimum time between the two status reports from which a log's growth rate is computed.
@@ -26,14 +26,14 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 
 #[derive(Serialize)]
 struct VolumeOutput {
-    volumes: Vec<RegionVolume>,
+    volumes: Vec<VolumeListingEntry>,
 }
 
 #[derive(Serialize)]
-struct RegionVolume {
+struct VolumeListingEntry {
     region: RegionName,
     #[serde(flatten)]
-    volume: ClusterVolume,
+    volume: ClusterVolumeStatus,
 }
 
 /// Lists volumes, or shows one.
@@ -44,11 +44,11 @@ pub(crate) async fn volume(args: VolumeArgs) -> anyhow::Result<()> {
     }
 }
 
-async fn list(args: &ShowArgs) -> anyhow::Result<()> {
+async fn list(args: &RegionOutputArgs) -> anyhow::Result<()> {
     let mut volumes = Vec::new();
     for region in args.follow_regions()? {
         let found = region_volumes(&region.remote).await?;
-        volumes.extend(found.into_iter().map(|volume| RegionVolume {
+        volumes.extend(found.into_iter().map(|volume| VolumeListingEntry {
             region: region.name().clone(),
             volume,
         }));
@@ -67,7 +67,7 @@ async fn list(args: &ShowArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn show_one(cluster: &str, args: &ShowArgs) -> anyhow::Result<()> {
+async fn show_one(cluster: &str, args: &RegionOutputArgs) -> anyhow::Result<()> {
     let mut found = Vec::new();
     for region in args.follow_regions()? {
         if let Some(volume) = find(&region, cluster).await? {
@@ -85,20 +85,26 @@ async fn show_one(cluster: &str, args: &ShowArgs) -> anyhow::Result<()> {
     let volume = with_rate(&region, first).await?;
     if args.json {
         let region = region.name().clone();
-        return print_json(&RegionVolume { region, volume });
+        return print_json(&VolumeListingEntry { region, volume });
     }
     show(&volume);
     Ok(())
 }
 
-async fn find(region: &GatewayRegion, cluster: &str) -> anyhow::Result<Option<ClusterVolume>> {
+async fn find(
+    region: &GatewayRegionClients,
+    cluster: &str,
+) -> anyhow::Result<Option<ClusterVolumeStatus>> {
     let volumes = region_volumes(&region.remote).await?;
     Ok(volumes.into_iter().find(|v| v.cluster == cluster))
 }
 
 /// Adds the growth rate of a volume's log, computed from a second status report. Without that report or a writer, the rate stays
 /// unset.
-async fn with_rate(region: &GatewayRegion, first: ClusterVolume) -> anyhow::Result<ClusterVolume> {
+async fn with_rate(
+    region: &GatewayRegionClients,
+    first: ClusterVolumeStatus,
+) -> anyhow::Result<ClusterVolumeStatus> {
     let Some(before) = first.log else {
         return Ok(first);
     };
@@ -121,7 +127,7 @@ async fn with_rate(region: &GatewayRegion, first: ClusterVolume) -> anyhow::Resu
     Ok(last)
 }
 
-fn list_row(displayed: &RegionVolume) -> [String; 8] {
+fn list_row(displayed: &VolumeListingEntry) -> [String; 8] {
     let volume = &displayed.volume;
     let lsn = |pick: fn(&VolumeLogStatus) -> u64| {
         volume
@@ -144,7 +150,7 @@ fn list_row(displayed: &RegionVolume) -> [String; 8] {
     ]
 }
 
-fn show(volume: &ClusterVolume) {
+fn show(volume: &ClusterVolumeStatus) {
     let writer = volume.writer.as_deref().unwrap_or("nobody");
     say(&format!(
         "{} ({}): epoch {}, written by {writer}",
@@ -162,7 +168,7 @@ fn show(volume: &ClusterVolume) {
     }
 }
 
-fn show_log(volume: &ClusterVolume, log: &VolumeLogStatus) {
+fn show_log(volume: &ClusterVolumeStatus, log: &VolumeLogStatus) {
     if log.epoch.0 != volume.epoch.0 {
         say(&format!(
             "the figures below were reported at epoch {}: the writer of epoch {} has not opened the volume yet",

@@ -9,48 +9,48 @@ use serde_json::json;
 
 use quorate_base::{AccountId, BoxedFuture, RegionName};
 use quorate_console::{
-    ConsoleBackend, CopiesRequest, CopyTool, LiveState, LogTail, NodeOperation, OperatorAction,
-    SecurityGroupRequest,
+    ConsoleBackend, LiveState, LogTail, NodeFaultOperation, OperatorAction, ResourceCopiesRequest,
+    ResourceCopyOperation, SecurityGroupChangeRequest,
 };
-use quorate_installation::config::Config;
-use quorate_installation::control_socket::{ZoneAction, ask_control};
-use quorate_installation::delivery_targets::DeliveryTargets;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::control_socket_client::{ControlSocketCommand, ask_control};
+use quorate_installation::delivery_targets::ConfiguredReceivers;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_links;
-use quorate_views::metrics::PrometheusPage;
+use quorate_views::metrics::PrometheusExporter;
 
 use super::drills::ConsoleDrillRunner;
 use super::state_sections;
-use crate::copies::{RegionNodes, ReplicatedResource};
-use crate::log_files;
+use crate::copies::{RegionWithLiveNodes, ReplicatedResource};
+use crate::log_tail;
 
 const LOG_LINES: usize = 200;
 
 /// The web console's access to one gateway: its state, and the actions that it offers.
 pub(crate) struct GatewayConsoleBackend {
     layout: DataFolder,
-    regions: Vec<GatewayRegion>,
-    metrics: Arc<PrometheusPage>,
+    regions: Vec<GatewayRegionClients>,
+    metrics: Arc<PrometheusExporter>,
     drills: ConsoleDrillRunner,
     endpoint_address: IpAddr,
-    receivers: DeliveryTargets,
+    receivers: ConfiguredReceivers,
     account: AccountId,
 }
 
 impl GatewayConsoleBackend {
     pub(crate) fn new(
         layout: &DataFolder,
-        config: &Config,
-        regions: &[GatewayRegion],
-        metrics: Arc<PrometheusPage>,
+        config: &InstallationConfig,
+        regions: &[GatewayRegionClients],
+        metrics: Arc<PrometheusExporter>,
     ) -> GatewayConsoleBackend {
         GatewayConsoleBackend {
             layout: layout.clone(),
             regions: regions.to_vec(),
             metrics,
             endpoint_address: config.endpoint_address,
-            receivers: DeliveryTargets::of(config),
+            receivers: ConfiguredReceivers::of(config),
             account: config.account_id.clone(),
             drills: ConsoleDrillRunner::new(layout.clone(), config.file.clone()),
         }
@@ -59,12 +59,12 @@ impl GatewayConsoleBackend {
     async fn carry_out(&self, action: OperatorAction, board: &LiveState) -> anyhow::Result<()> {
         let action = match action {
             OperatorAction::Zone { zone, verb } => match verb {
-                NodeOperation::Kill => ZoneAction::Kill(zone),
-                NodeOperation::Start => ZoneAction::Start(zone),
-                NodeOperation::Pause => ZoneAction::Pause(zone),
-                NodeOperation::Resume => ZoneAction::Resume(zone),
+                NodeFaultOperation::Kill => ControlSocketCommand::Kill(zone),
+                NodeFaultOperation::Start => ControlSocketCommand::Start(zone),
+                NodeFaultOperation::Pause => ControlSocketCommand::Pause(zone),
+                NodeFaultOperation::Resume => ControlSocketCommand::Resume(zone),
             },
-            OperatorAction::Node { node, verb } => ZoneAction::Node(node, verb),
+            OperatorAction::Node { node, verb } => ControlSocketCommand::Node(node, verb),
             OperatorAction::Link {
                 ends,
                 cut,
@@ -99,36 +99,41 @@ impl GatewayConsoleBackend {
         Ok(())
     }
 
-    async fn use_copy_tool(&self, request: CopiesRequest) -> anyhow::Result<serde_json::Value> {
+    async fn use_copy_tool(
+        &self,
+        request: ResourceCopiesRequest,
+    ) -> anyhow::Result<serde_json::Value> {
         let own = self
             .regions
             .iter()
             .find(|own| *own.name() == request.region);
         let own = own.with_context(|| format!("this gateway does not serve {}", request.region))?;
         let resource = ReplicatedResource::find(
-            &[RegionNodes::read(own, &self.account).await?],
+            &[RegionWithLiveNodes::read(own, &self.account).await?],
             &request.resource,
         )
         .await?;
         Ok(match request.tool {
-            CopyTool::List => json!(resource.rows().await?),
-            CopyTool::Scrub => json!(resource.scrub().await),
-            CopyTool::Rebuild(node) => json!([resource.rebuild(&node).await?]),
-            CopyTool::ContinueFrom(node, accepts_loss) => {
+            ResourceCopyOperation::List => json!(resource.rows().await?),
+            ResourceCopyOperation::Scrub => json!(resource.scrub().await),
+            ResourceCopyOperation::Rebuild(node) => json!([resource.rebuild(&node).await?]),
+            ResourceCopyOperation::ContinueFrom(node, accepts_loss) => {
                 json!(resource.continue_from(&node, accepts_loss).await?)
             }
-            CopyTool::Snapshot(id, name) => json!(resource.snapshot_retired(id, &name).await?),
+            ResourceCopyOperation::Snapshot(id, name) => {
+                json!(resource.snapshot_retired(id, &name).await?)
+            }
         })
     }
 
     async fn tails(&self, of: &str) -> anyhow::Result<Vec<LogTail>> {
-        let logs = log_files::find(&self.layout, &self.regions, Some(of)).await?;
+        let logs = log_tail::find(&self.layout, &self.regions, Some(of)).await?;
         ensure!(
             !logs.is_empty(),
             "{of} has no log on the gateway's host: it may have been deleted, or run elsewhere"
         );
         let read = |(name, path): (String, PathBuf)| {
-            let (lines, _) = log_files::tail(&path, LOG_LINES)?;
+            let (lines, _) = log_tail::tail(&path, LOG_LINES)?;
             Ok(LogTail { name, lines })
         };
         tokio::task::spawn_blocking(move || logs.into_iter().map(read).collect()).await?
@@ -170,7 +175,7 @@ impl ConsoleBackend for GatewayConsoleBackend {
         Box::pin(async move {
             let own = self.regions.iter().find(|own| own.name() == region);
             let own = own.ok_or_else(|| format!("this gateway does not serve {region}"))?;
-            let mut rows = crate::backups::rows(own)
+            let mut rows = crate::backup_status::rows(own)
                 .await
                 .map_err(|e| format!("{e:#}"))?;
             rows.retain(|row| row.id == id);
@@ -178,7 +183,10 @@ impl ConsoleBackend for GatewayConsoleBackend {
         })
     }
 
-    fn copies(&self, request: CopiesRequest) -> BoxedFuture<'_, Result<serde_json::Value, String>> {
+    fn copies(
+        &self,
+        request: ResourceCopiesRequest,
+    ) -> BoxedFuture<'_, Result<serde_json::Value, String>> {
         Box::pin(async move {
             self.use_copy_tool(request)
                 .await
@@ -186,9 +194,12 @@ impl ConsoleBackend for GatewayConsoleBackend {
         })
     }
 
-    fn change_group(&self, request: SecurityGroupRequest) -> BoxedFuture<'_, Result<(), String>> {
+    fn change_group(
+        &self,
+        request: SecurityGroupChangeRequest,
+    ) -> BoxedFuture<'_, Result<(), String>> {
         Box::pin(async move {
-            let SecurityGroupRequest {
+            let SecurityGroupChangeRequest {
                 region,
                 group,
                 change,

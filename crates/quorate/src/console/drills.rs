@@ -11,7 +11,7 @@ use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 
 use quorate_console::LiveState;
-use quorate_drills::{EXIT_BROKEN, EXIT_KEPT, Fault};
+use quorate_drills::{EXIT_BROKEN, EXIT_KEPT, InjectedZoneFault};
 use quorate_installation::layout::DataFolder;
 
 const KEY: &str = "drill";
@@ -19,7 +19,7 @@ const LINES_MAX: usize = 2_000;
 
 /// The state and output of a drill that the web console started.
 #[derive(Serialize)]
-struct DrillRun {
+struct ConsoleDrillState {
     kind: String,
     /// The drill's state: `running`, `kept` (the guarantees held), `broken` or `not-run`.
     state: &'static str,
@@ -45,7 +45,7 @@ impl ConsoleDrillRunner {
 
     /// Starts a fault-injection drill in the background.
     pub(super) fn start(&self, kind: &str, fault: &str, board: &LiveState) -> anyhow::Result<()> {
-        let fault: Fault = fault.parse().map_err(anyhow::Error::msg)?;
+        let fault: InjectedZoneFault = fault.parse().map_err(anyhow::Error::msg)?;
         let mut command = Command::new("/proc/self/exe");
         command.arg0("quorate").args(["drill", kind, "--data"]);
         command.arg(self.layout.root());
@@ -76,7 +76,7 @@ impl ConsoleDrillRunner {
             .kill_on_drop(true)
             .spawn()
             .context("the drill cannot start")?;
-        let mut run = DrillRun {
+        let mut run = ConsoleDrillState {
             kind: kind.to_owned(),
             state: "running",
             lines: Vec::new(),
@@ -100,7 +100,7 @@ impl ConsoleDrillRunner {
 /// Publishes each line of the drill's output to the console, and returns the drill's final state.
 async fn follow(
     mut child: Child,
-    run: &mut DrillRun,
+    run: &mut ConsoleDrillState,
     board: &LiveState,
 ) -> anyhow::Result<&'static str> {
     let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();

@@ -4,15 +4,17 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use quorate_control::CatalogError;
-use quorate_data_api::{ClusterLookup, DataApiError, DataService, Dialect, WriterConnectionInfo};
+use quorate_data_api::{
+    DataApiError, DataApiLookups, DataApiService, Dialect, WriterConnectionInfo,
+};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, id_of_cluster};
 use quorate_rds::offerings::EngineProgram;
-use quorate_wire::access::RequiredPermission;
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{AwsService, VerifiedCall};
+use quorate_wire::call_permissions::RequiredPermission;
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
-use crate::data_api::GatewayDataApiLookup;
+use crate::data_api_lookup::GatewayDataApiLookup;
 
 /// The services that the console may call: the gateway's, plus an SQL query service that the public API does not expose.
 pub(crate) fn with_query_service(
@@ -20,7 +22,7 @@ pub(crate) fn with_query_service(
     directory: GatewayDataApiLookup,
 ) -> Vec<Arc<dyn AwsService>> {
     let mut all = services.to_vec();
-    all.push(Arc::new(DataService::start(Box::new(
+    all.push(Arc::new(DataApiService::start(Box::new(
         ConsoleDatabaseLookup(directory),
     ))));
     all
@@ -31,7 +33,7 @@ struct ConsoleDatabaseLookup(GatewayDataApiLookup);
 impl ConsoleDatabaseLookup {
     fn find(
         &self,
-        call: &VerifiedCall,
+        call: &AuthenticatedApiCall,
         arn: &str,
     ) -> Result<Option<(WriterConnectionInfo, RequiredPermission)>, CatalogError> {
         let region = self.0.regions.iter().find(|it| *it.name() == call.region);
@@ -89,7 +91,7 @@ impl ConsoleDatabaseLookup {
 
     fn database(
         &self,
-        call: &VerifiedCall,
+        call: &AuthenticatedApiCall,
         arn: &str,
     ) -> Result<(WriterConnectionInfo, RequiredPermission), DataApiError> {
         self.find(call, arn)
@@ -101,14 +103,14 @@ impl ConsoleDatabaseLookup {
 }
 
 #[async_trait]
-impl ClusterLookup for ConsoleDatabaseLookup {
+impl DataApiLookups for ConsoleDatabaseLookup {
     fn is_for_console(&self) -> bool {
         true
     }
 
     async fn writer(
         &self,
-        call: &VerifiedCall,
+        call: &AuthenticatedApiCall,
         arn: &str,
     ) -> Result<WriterConnectionInfo, DataApiError> {
         Ok(self.database(call, arn)?.0)
@@ -116,11 +118,11 @@ impl ClusterLookup for ConsoleDatabaseLookup {
 
     async fn needs(
         &self,
-        call: &VerifiedCall,
+        call: &AuthenticatedApiCall,
         _action: String,
         arn: &str,
         secret: &str,
-    ) -> Result<Vec<RequiredPermission>, FrontDoorError> {
+    ) -> Result<Vec<RequiredPermission>, ApiListenerError> {
         let mut needs = vec![self.database(call, arn)?.1];
         if !secret.is_empty() {
             needs.extend(self.0.secret_needs(call, secret).await?);
@@ -128,7 +130,7 @@ impl ClusterLookup for ConsoleDatabaseLookup {
         Ok(needs)
     }
 
-    async fn secret(&self, call: &VerifiedCall, arn: &str) -> Result<String, DataApiError> {
+    async fn secret(&self, call: &AuthenticatedApiCall, arn: &str) -> Result<String, DataApiError> {
         self.0.secret(call, arn).await
     }
 }

@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 use quorate_base::UnixMillis;
 use quorate_console::LiveState;
 use quorate_control::{CatalogError, RegionLink, View};
-use quorate_installation::control_socket::{ZoneAction, ask_control};
-use quorate_installation::delivery_targets::DeliveryTargets;
+use quorate_installation::control_socket_client::{ControlSocketCommand, ask_control};
+use quorate_installation::delivery_targets::ConfiguredReceivers;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_views::status::region_status;
 
 /// The key prefix of the sections of the console's state that this module refreshes.
@@ -38,13 +38,13 @@ impl Drop for LiveSectionsGuard<'_> {
 /// Refreshes the console's live state until the future is dropped.
 pub(super) async fn keep_fresh(
     layout: &DataFolder,
-    regions: &[GatewayRegion],
+    regions: &[GatewayRegionClients],
     endpoint_address: IpAddr,
-    receivers: &DeliveryTargets,
+    receivers: &ConfiguredReceivers,
     board: &LiveState,
 ) {
     let _fresh = LiveSectionsGuard(board);
-    let names: Vec<_> = regions.iter().map(GatewayRegion::name).collect();
+    let names: Vec<_> = regions.iter().map(GatewayRegionClients::name).collect();
     let authorities = regions
         .iter()
         .map(|region| (region.name().as_str(), region.identity.root_pem()));
@@ -73,13 +73,13 @@ pub(super) async fn keep_fresh(
 /// null.
 async fn processes(layout: DataFolder, board: LiveState) {
     loop {
-        let rows = ask_control(&layout, &ZoneAction::States).await;
+        let rows = ask_control(&layout, &ControlSocketCommand::States).await;
         board.show(&format!("{LIVE}processes"), &rows.ok());
         tokio::time::sleep(POLL_EVERY).await;
     }
 }
 
-async fn status(region: GatewayRegion, receivers: DeliveryTargets, board: LiveState) {
+async fn status(region: GatewayRegionClients, receivers: ConfiguredReceivers, board: LiveState) {
     let key = format!("{LIVE}status/{}", region.name());
     let mut changes = region.remote.catalog().view().subscribe();
     loop {
@@ -107,7 +107,7 @@ async fn status(region: GatewayRegion, receivers: DeliveryTargets, board: LiveSt
     }
 }
 
-async fn tables(region: GatewayRegion, board: LiveState) {
+async fn tables(region: GatewayRegionClients, board: LiveState) {
     let key = format!("{LIVE}tables/{}", region.name());
     let surveyor = region.partition_status_client();
     loop {
@@ -121,7 +121,7 @@ async fn tables(region: GatewayRegion, board: LiveState) {
 }
 
 /// Publishes a region's events and inter-region links to the console, from the gateway's catalog view.
-async fn records(region: GatewayRegion, board: LiveState) {
+async fn records(region: GatewayRegionClients, board: LiveState) {
     let view = region.remote.catalog().view().clone();
     let mut changes = view.subscribe();
     loop {

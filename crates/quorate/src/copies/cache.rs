@@ -8,26 +8,26 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{StoredRecord, Txn};
 use quorate_disposal::CopyOwner;
 use quorate_elasticache::agent::{
-    COPY_METHOD, DataCopyState, PrimaryToReplicaRequest, REPLICA_METHOD, RETIRED_SNAPSHOT_METHOD,
-    member_folder,
+    COPY_METHOD, MemberCopyInspection, PreserveDataRequest, REPLICA_METHOD,
+    RETIRED_SNAPSHOT_METHOD, member_folder,
 };
 use quorate_elasticache::events::add_event;
 use quorate_elasticache::model::{Cache, CacheKind, MemberNumber, Shard, ShardNumber};
 use quorate_views::status::region_status;
 
-use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionNodes};
-use super::rows::{CopyRow, RestoreCall, ScrubRow};
+use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionWithLiveNodes};
+use super::rows::{CopyRow, ScrubRow, SnapshotRestoreCall};
 
 pub(super) struct CacheCopies {
-    nodes: RegionNodes,
+    nodes: RegionWithLiveNodes,
     stored: StoredRecord<Cache>,
 }
 
 /// The members that were described, by their shard and number.
-type DescribedMembers = BTreeMap<(ShardNumber, MemberNumber), DataCopyState>;
+type CacheMemberCopyStates = BTreeMap<(ShardNumber, MemberNumber), MemberCopyInspection>;
 
 impl CacheCopies {
-    pub(super) fn all(nodes: &RegionNodes) -> anyhow::Result<Vec<CacheCopies>> {
+    pub(super) fn all(nodes: &RegionWithLiveNodes) -> anyhow::Result<Vec<CacheCopies>> {
         let all = nodes.catalog().view().list()?.into_iter();
         Ok(all
             .map(|stored| CacheCopies {
@@ -74,7 +74,11 @@ impl CacheCopies {
         Ok(members)
     }
 
-    async fn describe(&self, node: &NodeId, scrubs: bool) -> anyhow::Result<Vec<DataCopyState>> {
+    async fn describe(
+        &self,
+        node: &NodeId,
+        scrubs: bool,
+    ) -> anyhow::Result<Vec<MemberCopyInspection>> {
         let (question, within) = (
             (&self.stored.record.resource_id, scrubs),
             if scrubs { READ_WAIT } else { ANSWER_WAIT },
@@ -83,8 +87,8 @@ impl CacheCopies {
     }
 
     /// The members on the nodes that answer.
-    async fn describe_all(&self) -> DescribedMembers {
-        let mut all = DescribedMembers::new();
+    async fn describe_all(&self) -> CacheMemberCopyStates {
+        let mut all = CacheMemberCopyStates::new();
         for node in self.hosts() {
             let copies = self.describe(node, false).await.into_iter().flatten();
             all.extend(copies.map(|copy| ((copy.shard, copy.member), copy)));
@@ -94,9 +98,9 @@ impl CacheCopies {
 
     fn primary_of<'a>(
         &self,
-        all: &'a DescribedMembers,
+        all: &'a CacheMemberCopyStates,
         shard: ShardNumber,
-    ) -> Option<&'a DataCopyState> {
+    ) -> Option<&'a MemberCopyInspection> {
         all.get(&(shard, self.shards().get(&shard)?.primary?))
             .filter(|it| it.leads)
     }
@@ -114,7 +118,7 @@ impl CacheCopies {
                 .iter()
                 .map(|(it, member)| ((*number, *it), member))
         }) {
-            let is_own = |it: &&quorate_views::status::ResourceStatus| {
+            let is_own = |it: &&quorate_views::status::MemberStatusRow| {
                 it.resource == self.stored.id
                     && it.shard.is_some()
                     && it.node == member.node
@@ -267,7 +271,7 @@ impl CacheCopies {
                     .call(
                         node,
                         REPLICA_METHOD,
-                        &(folder, PrimaryToReplicaRequest::Succeed),
+                        &(folder, PreserveDataRequest::Succeed),
                         ANSWER_WAIT,
                     )
                     .await?;
@@ -310,7 +314,7 @@ impl CacheCopies {
         node: &NodeId,
         at: UnixMillis,
         name: &str,
-    ) -> anyhow::Result<RestoreCall> {
+    ) -> anyhow::Result<SnapshotRestoreCall> {
         self.nodes
             .call::<_, ()>(
                 node,
@@ -346,7 +350,7 @@ impl CacheCopies {
                 .map(|it| (it, name.to_owned())),
             )
         };
-        Ok(RestoreCall {
+        Ok(SnapshotRestoreCall {
             service: "elasticache",
             action,
             parameters: parameters.into(),

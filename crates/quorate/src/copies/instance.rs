@@ -6,31 +6,33 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{CatalogDraft, StoredRecord};
+use quorate_control::{CatalogWorkingCopy, StoredRecord};
 use quorate_disposal::CopyOwner;
 use quorate_engines::WalPosition;
-use quorate_rds::events::ResourceOwner;
+use quorate_rds::events::RegionAccount;
 use quorate_rds::model::{
-    DesiredState, Instance, InstanceTopology, Snapshot, TopologyRole, id_of_cluster, reported_name,
+    DesiredInstanceState, Instance, InstanceTopology, Snapshot, TopologyRole, id_of_cluster,
+    reported_name,
 };
 use quorate_rds_agent::{
-    COPY_METHOD, DataCopyCommand, DataCopyState, RETIRED_SNAPSHOT_METHOD, ScrubRecord,
+    COPY_METHOD, CopyInspectionCommand, InstanceCopyInspection, LastCopyScrub,
+    RETIRED_SNAPSHOT_METHOD,
 };
 
-use super::nodes::{READ_WAIT, RegionNodes};
-use super::rows::{CopyRow, RestoreCall, ScrubRow};
+use super::nodes::{READ_WAIT, RegionWithLiveNodes};
+use super::rows::{CopyRow, ScrubRow, SnapshotRestoreCall};
 
 /// A node verifies the log of a copy that does not run, or writes a checkpoint, which may take a while.
 const ANSWER_WAIT: Duration = Duration::from_secs(600);
 const POLL_EVERY: Duration = Duration::from_millis(200);
 
 pub(super) struct InstanceCopies {
-    nodes: RegionNodes,
+    nodes: RegionWithLiveNodes,
     stored: StoredRecord<Instance>,
 }
 
 impl InstanceCopies {
-    pub(super) fn all(nodes: &RegionNodes) -> anyhow::Result<Vec<InstanceCopies>> {
+    pub(super) fn all(nodes: &RegionWithLiveNodes) -> anyhow::Result<Vec<InstanceCopies>> {
         let all = nodes.catalog().view().list()?.into_iter();
         Ok(all
             .map(|stored| InstanceCopies {
@@ -67,9 +69,13 @@ impl InstanceCopies {
     }
 
     /// Gives a node an order for its copy, and returns the copy's state.
-    async fn order(&self, node: &NodeId, order: DataCopyCommand) -> anyhow::Result<DataCopyState> {
+    async fn order(
+        &self,
+        node: &NodeId,
+        order: CopyInspectionCommand,
+    ) -> anyhow::Result<InstanceCopyInspection> {
         let question = (&self.stored.record.resource_id, order);
-        let within = if order == DataCopyCommand::Rebuild {
+        let within = if order == CopyInspectionCommand::Rebuild {
             READ_WAIT
         } else {
             ANSWER_WAIT
@@ -85,7 +91,7 @@ impl InstanceCopies {
                 Some(TopologyRole::Primary) => "primary",
                 _ => "standby",
             };
-            let state = self.order(node, DataCopyCommand::Describe).await;
+            let state = self.order(node, CopyInspectionCommand::Describe).await;
             let known = state.as_ref().ok();
             let position = known
                 .and_then(|it| it.position)
@@ -119,7 +125,7 @@ impl InstanceCopies {
             .filter(|_| self.topology().is_serving())
         {
             let state = self
-                .order(node, DataCopyCommand::Describe)
+                .order(node, CopyInspectionCommand::Describe)
                 .await
                 .ok()
                 .filter(|it| it.runs);
@@ -135,7 +141,7 @@ impl InstanceCopies {
         let topology = self.topology();
         // A follower can write its pages only up to a checkpoint of its primary.
         for node in topology.primary.iter().chain(topology.followers()) {
-            if let Err(error) = self.order(node, DataCopyCommand::PrepareScrub).await {
+            if let Err(error) = self.order(node, CopyInspectionCommand::PrepareScrub).await {
                 tracing::debug!(%error, "the scrub reports a copy that does not answer");
             }
         }
@@ -147,17 +153,17 @@ impl InstanceCopies {
         rows
     }
 
-    async fn scrub_on(&self, node: &NodeId) -> anyhow::Result<ScrubRecord> {
-        let ordered_at = self.order(node, DataCopyCommand::Describe).await?.now;
-        let mut order = DataCopyCommand::Scrub;
+    async fn scrub_on(&self, node: &NodeId) -> anyhow::Result<LastCopyScrub> {
+        let ordered_at = self.order(node, CopyInspectionCommand::Describe).await?.now;
+        let mut order = CopyInspectionCommand::Scrub;
         loop {
             let state = self.order(node, order).await?;
             match state.scrub {
                 Some(scrub) if scrub.began_at >= ordered_at => return Ok(scrub),
                 _ if !state.runs => bail!("its engine does not run"),
                 // A scrub that had begun before the order has just ended.
-                _ if !state.is_scrub_wanted => order = DataCopyCommand::Scrub,
-                _ => order = DataCopyCommand::Describe,
+                _ if !state.is_scrub_wanted => order = CopyInspectionCommand::Scrub,
+                _ => order = CopyInspectionCommand::Describe,
             }
             tokio::time::sleep(POLL_EVERY).await;
         }
@@ -187,7 +193,9 @@ impl InstanceCopies {
             self.role_of(node)? == TopologyRole::Standby || is_replica,
             "{node} has the primary, which the others are rebuilt from. Fail over first"
         );
-        self.order(node, DataCopyCommand::Rebuild).await.map(drop)
+        self.order(node, CopyInspectionCommand::Rebuild)
+            .await
+            .map(drop)
     }
 
     pub(super) async fn continue_from(
@@ -202,10 +210,10 @@ impl InstanceCopies {
             "{name} is a read replica: promote it instead"
         );
         ensure!(
-            record.desired == DesiredState::Running,
+            record.desired == DesiredInstanceState::Running,
             "{name} is stopped or being deleted"
         );
-        let chosen = self.order(node, DataCopyCommand::Describe).await?;
+        let chosen = self.order(node, CopyInspectionCommand::Describe).await?;
         ensure!(chosen.holds_data, "{node} has no whole copy of {name}");
         let unit = if self.counts_bytes() {
             "bytes of log"
@@ -214,9 +222,9 @@ impl InstanceCopies {
         };
         let mut sentences = Vec::new();
         for other in record.topology.members.keys() {
-            let state = self.order(other, DataCopyCommand::Describe).await;
+            let state = self.order(other, CopyInspectionCommand::Describe).await;
             let is_primary = record.topology.primary.as_ref() == Some(other);
-            let is_well = |it: &DataCopyState| {
+            let is_well = |it: &InstanceCopyInspection| {
                 it.runs
                     && (other == node
                         || it.scrub.as_ref().is_none_or(|it| it.report.bad.is_empty()))
@@ -255,14 +263,14 @@ impl InstanceCopies {
 
     async fn commit_choice(&self, node: &NodeId) -> anyhow::Result<()> {
         let catalog = self.nodes.catalog();
-        let before = CatalogDraft::of(catalog.current_view().await?);
+        let before = CatalogWorkingCopy::of(catalog.current_view().await?);
         let is_as_shown = |now: &StoredRecord<Instance>| {
             now.id == self.stored.id && now.record.topology.epoch == self.topology().epoch
         };
         let stored = before.list()?.into_iter().find(is_as_shown);
         let stored = stored.context("the DB instance has changed meanwhile: look again")?;
         let mut after = before.clone();
-        let owner = ResourceOwner {
+        let owner = RegionAccount {
             region: self.nodes.region.name().clone(),
             account: self.nodes.account.clone(),
         };
@@ -278,7 +286,7 @@ impl InstanceCopies {
         node: &NodeId,
         at: UnixMillis,
         name: &str,
-    ) -> anyhow::Result<RestoreCall> {
+    ) -> anyhow::Result<SnapshotRestoreCall> {
         let (id, action, nouns) = match self.is_cluster() {
             true => (
                 id_of_cluster(name),
@@ -318,7 +326,7 @@ impl InstanceCopies {
             };
             parameters.push((name, record.settings.parameter_group.clone()));
         }
-        Ok(RestoreCall {
+        Ok(SnapshotRestoreCall {
             service: "rds",
             action,
             parameters: parameters.into_iter().collect(),
@@ -326,7 +334,7 @@ impl InstanceCopies {
     }
 }
 
-fn scrub_row(node: &NodeId, scrub: anyhow::Result<ScrubRecord>) -> ScrubRow {
+fn scrub_row(node: &NodeId, scrub: anyhow::Result<LastCopyScrub>) -> ScrubRow {
     let report = match scrub {
         Ok(scrub) => scrub.report,
         Err(error) => return ScrubRow::of(node, Err(error)),
@@ -348,7 +356,7 @@ fn scrub_row(node: &NodeId, scrub: anyhow::Result<ScrubRecord>) -> ScrubRow {
     row
 }
 
-fn health_of(topology: &InstanceTopology, node: &NodeId, state: &DataCopyState) -> String {
+fn health_of(topology: &InstanceTopology, node: &NodeId, state: &InstanceCopyInspection) -> String {
     if let Some(bad) = state
         .scrub
         .as_ref()

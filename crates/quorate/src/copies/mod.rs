@@ -7,6 +7,6 @@ mod quorum_stores;
 mod resource;
 mod rows;
 
-pub(crate) use nodes::RegionNodes;
+pub(crate) use nodes::RegionWithLiveNodes;
 pub(crate) use resource::{ReplicatedResource, evidence_for};
 pub(crate) use rows::{CopyRow, ScrubRow};

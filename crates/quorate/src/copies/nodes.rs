@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use quorate_base::{AccountId, NodeId};
 use quorate_control::{Catalog, NodeRecord};
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_region::transport::RpcError;
 
 /// For a question that a node answers from what it knows.
@@ -18,20 +18,20 @@ pub(super) const READ_WAIT: Duration = Duration::from_secs(24 * 3_600);
 
 /// A region, with its nodes that hold their leases.
 #[derive(Clone)]
-pub(crate) struct RegionNodes {
-    pub(super) region: GatewayRegion,
+pub(crate) struct RegionWithLiveNodes {
+    pub(super) region: GatewayRegionClients,
     pub(super) account: AccountId,
     pub(super) alive: Vec<NodeId>,
 }
 
-impl RegionNodes {
+impl RegionWithLiveNodes {
     pub(crate) async fn read(
-        region: &GatewayRegion,
+        region: &GatewayRegionClients,
         account: &AccountId,
-    ) -> anyhow::Result<RegionNodes> {
+    ) -> anyhow::Result<RegionWithLiveNodes> {
         region.remote.catalog().current_view().await?;
         let sessions = region.remote.sessions().await?.sessions.into_iter();
-        Ok(RegionNodes {
+        Ok(RegionWithLiveNodes {
             region: region.clone(),
             account: account.clone(),
             alive: sessions.filter(|it| it.alive).map(|it| it.node).collect(),

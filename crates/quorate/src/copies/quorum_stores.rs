@@ -8,15 +8,17 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_disposal::CopyOwner;
 use quorate_dynamodb::status_report::TableStatusReport;
 use quorate_rds::clusters::model::ClusterSnapshot;
-use quorate_views::status::{ClusterVolume, RegionStatus, region_status};
+use quorate_views::status::{ClusterVolumeStatus, RegionStatus, region_status};
 
-use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionNodes};
+use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionWithLiveNodes};
 use super::rows::{CopyRow, ScrubRow};
-use crate::store_quarantine::NodeStore;
-use crate::store_scrub::{NodeCopies, PAGES_METHOD, STORE_METHOD, StoreCommand, StoreScrubResult};
+use crate::store_quarantine::NodeStoreKind;
+use crate::store_scrub::{
+    NodeStoreReport, PAGES_METHOD, STORE_METHOD, StoreMaintenanceRequest, StoreScrubResult,
+};
 
 /// One copy, as the region's status has it.
-struct QuorumCopy {
+struct QuorumCopyStatus {
     node: NodeId,
     role: String,
     position: Option<String>,
@@ -24,17 +26,17 @@ struct QuorumCopy {
 }
 
 /// A resource whose copies are kept by a quorum.
-pub(super) struct QuorumCopies {
+pub(super) struct QuorumResourceCopies {
     pub(super) kind: &'static str,
     pub(super) name: String,
-    pub(super) store: NodeStore,
+    pub(super) store: NodeStoreKind,
     /// The id of a cluster's volume.
     volume: Option<String>,
-    nodes: RegionNodes,
-    replicas: Vec<QuorumCopy>,
+    nodes: RegionWithLiveNodes,
+    replicas: Vec<QuorumCopyStatus>,
 }
 
-async fn status_of(nodes: &RegionNodes) -> anyhow::Result<RegionStatus> {
+async fn status_of(nodes: &RegionWithLiveNodes) -> anyhow::Result<RegionStatus> {
     let region = &nodes.region;
     region_status(
         region.name(),
@@ -46,43 +48,46 @@ async fn status_of(nodes: &RegionNodes) -> anyhow::Result<RegionStatus> {
 
 /// Gives a node an order, and returns the last scrub of one of its stores.
 async fn order(
-    nodes: &RegionNodes,
+    nodes: &RegionWithLiveNodes,
     node: &NodeId,
-    store: NodeStore,
-    order: StoreCommand,
+    store: NodeStoreKind,
+    order: StoreMaintenanceRequest,
 ) -> anyhow::Result<Option<StoreScrubResult>> {
-    let within = if matches!(order, StoreCommand::Scrub(_)) {
+    let within = if matches!(order, StoreMaintenanceRequest::Scrub(_)) {
         READ_WAIT
     } else {
         ANSWER_WAIT
     };
-    let mut copies: NodeCopies = nodes.call(node, STORE_METHOD, &order, within).await?;
+    let mut copies: NodeStoreReport = nodes.call(node, STORE_METHOD, &order, within).await?;
     Ok(copies.scrubs.remove(&store))
 }
 
 /// When a node's store was last found intact, while all its replicas and segments answer that they have caught up.
 pub(super) async fn refilled_store(
-    nodes: &RegionNodes,
+    nodes: &RegionWithLiveNodes,
     node: &NodeId,
     owner: &CopyOwner,
 ) -> anyhow::Result<Option<UnixMillis>> {
-    let Some(store) = NodeStore::ALL.into_iter().find(|it| it.owner() == *owner) else {
+    let Some(store) = NodeStoreKind::ALL
+        .into_iter()
+        .find(|it| it.owner() == *owner)
+    else {
         return Ok(None);
     };
     let is_refilled = status_of(nodes).await?.missing_redundancy().is_empty();
-    let scrub = order(nodes, node, store, StoreCommand::Describe).await?;
+    let scrub = order(nodes, node, store, StoreMaintenanceRequest::Describe).await?;
     Ok(scrub
         .filter(|it| is_refilled && it.damage.is_none())
         .map(|it| it.began_at))
 }
 
-impl QuorumCopies {
+impl QuorumResourceCopies {
     pub(super) async fn all_named(
-        nodes: &RegionNodes,
+        nodes: &RegionWithLiveNodes,
         name: &str,
-    ) -> anyhow::Result<Vec<QuorumCopies>> {
+    ) -> anyhow::Result<Vec<QuorumResourceCopies>> {
         let status = status_of(nodes).await?;
-        let resource = |kind, name: &str, store, replicas| QuorumCopies {
+        let resource = |kind, name: &str, store, replicas| QuorumResourceCopies {
             kind,
             name: name.to_owned(),
             store,
@@ -96,13 +101,18 @@ impl QuorumCopies {
             .iter()
             .find(|it| it.cluster.eq_ignore_ascii_case(name));
         let found = [
-            table.map(|it| resource("table", name, NodeStore::Tables, of_table(it))),
-            volume.map(|it| QuorumCopies {
+            table.map(|it| resource("table", name, NodeStoreKind::Tables, of_table(it))),
+            volume.map(|it| QuorumResourceCopies {
                 volume: Some(it.resource_id.clone()),
-                ..resource("cluster", &it.cluster, NodeStore::Segments, of_volume(it))
+                ..resource(
+                    "cluster",
+                    &it.cluster,
+                    NodeStoreKind::Segments,
+                    of_volume(it),
+                )
             }),
             (name == "catalog")
-                .then(|| resource("region", name, NodeStore::Catalog, of_catalog(&status))),
+                .then(|| resource("region", name, NodeStoreKind::Catalog, of_catalog(&status))),
         ];
         Ok(found.into_iter().flatten().collect())
     }
@@ -116,7 +126,13 @@ impl QuorumCopies {
         for node in self.hosts() {
             scrubs.insert(
                 node,
-                order(&self.nodes, node, self.store, StoreCommand::Describe).await,
+                order(
+                    &self.nodes,
+                    node,
+                    self.store,
+                    StoreMaintenanceRequest::Describe,
+                )
+                .await,
             );
         }
         Vec::from_iter(self.replicas.iter().map(|replica| {
@@ -151,7 +167,7 @@ impl QuorumCopies {
             &self.nodes,
             node,
             self.store,
-            StoreCommand::Rebuild(self.store),
+            StoreMaintenanceRequest::Rebuild(self.store),
         )
         .await?;
         Ok(format!(
@@ -166,7 +182,7 @@ impl QuorumCopies {
                 &self.nodes,
                 node,
                 self.store,
-                StoreCommand::Scrub(self.store),
+                StoreMaintenanceRequest::Scrub(self.store),
             )
             .await;
             let finding = match (scrub.map(|it| Some(it?.damage?.1)), &self.volume) {
@@ -202,7 +218,7 @@ impl QuorumCopies {
     }
 }
 
-fn of_table(table: &TableStatusReport) -> Vec<QuorumCopy> {
+fn of_table(table: &TableStatusReport) -> Vec<QuorumCopyStatus> {
     let replicas = table
         .partitions
         .iter()
@@ -213,7 +229,7 @@ fn of_table(table: &TableStatusReport) -> Vec<QuorumCopy> {
         } else {
             "follower"
         };
-        QuorumCopy {
+        QuorumCopyStatus {
             node: replica.node.clone(),
             role: format!("{role} of {}", partition.partition),
             position: replica
@@ -228,8 +244,8 @@ fn of_table(table: &TableStatusReport) -> Vec<QuorumCopy> {
     }))
 }
 
-fn of_volume(volume: &ClusterVolume) -> Vec<QuorumCopy> {
-    Vec::from_iter(volume.segments().map(|(group, segment)| QuorumCopy {
+fn of_volume(volume: &ClusterVolumeStatus) -> Vec<QuorumCopyStatus> {
+    Vec::from_iter(volume.segments().map(|(group, segment)| QuorumCopyStatus {
         node: segment.node.clone(),
         role: format!("segment {} of group {}", segment.copy, group.0),
         position: segment.scl.map(|lsn| lsn.0.to_string()),
@@ -237,13 +253,13 @@ fn of_volume(volume: &ClusterVolume) -> Vec<QuorumCopy> {
     }))
 }
 
-fn of_catalog(status: &RegionStatus) -> Vec<QuorumCopy> {
+fn of_catalog(status: &RegionStatus) -> Vec<QuorumCopyStatus> {
     Vec::from_iter(
         status
             .nodes
             .iter()
             .filter(|it| it.voter)
-            .map(|voter| QuorumCopy {
+            .map(|voter| QuorumCopyStatus {
                 node: voter.node.clone(),
                 role: String::from(if voter.node == status.leader {
                     "leader"

@@ -3,22 +3,22 @@
 use anyhow::{Context, bail, ensure};
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_disposal::{CopyOwner, DeletionEvidence, RetiredCopy};
+use quorate_disposal::{CopyOwner, PurgeJustification, RetiredCopy};
 use quorate_recovery::SCRUB_METHOD;
 
 use super::cache::CacheCopies;
 use super::instance::InstanceCopies;
-use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionNodes};
-use super::quorum_stores::{QuorumCopies, refilled_store};
-use super::rows::{CopyRow, RestoreCall, ScrubRow};
-use crate::store_scrub::{NodeCopies, STORE_METHOD, StoreCommand};
+use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionWithLiveNodes};
+use super::quorum_stores::{QuorumResourceCopies, refilled_store};
+use super::rows::{CopyRow, ScrubRow, SnapshotRestoreCall};
+use crate::store_scrub::{NodeStoreReport, STORE_METHOD, StoreMaintenanceRequest};
 
 /// The longest name that every service takes.
 const NAME_CHARS_MAX: usize = 40;
 
 /// A resource with copies.
 pub(crate) struct ReplicatedResource {
-    nodes: RegionNodes,
+    nodes: RegionWithLiveNodes,
     name: String,
     copies: ResourceCopies,
 }
@@ -26,13 +26,13 @@ pub(crate) struct ReplicatedResource {
 enum ResourceCopies {
     Instance(Box<InstanceCopies>),
     Cache(Box<CacheCopies>),
-    Stored(Box<QuorumCopies>),
+    Stored(Box<QuorumResourceCopies>),
 }
 
 impl ReplicatedResource {
     /// Takes `NAME`, or `KIND/NAME` where resources of several kinds share it.
     pub(crate) async fn find(
-        regions: &[RegionNodes],
+        regions: &[RegionWithLiveNodes],
         wanted: &str,
     ) -> anyhow::Result<ReplicatedResource> {
         let (kind, name) = wanted.split_once('/').unwrap_or(("", wanted));
@@ -45,7 +45,7 @@ impl ReplicatedResource {
             let mut all =
                 Vec::from_iter(instances.map(|it| ResourceCopies::Instance(Box::new(it))));
             all.extend(
-                QuorumCopies::all_named(nodes, name)
+                QuorumResourceCopies::all_named(nodes, name)
                     .await?
                     .into_iter()
                     .map(|it| ResourceCopies::Stored(Box::new(it))),
@@ -95,10 +95,10 @@ impl ReplicatedResource {
         };
         let mut retired = Vec::new();
         for node in &self.nodes.alive {
-            let answer = self.nodes.call::<_, NodeCopies>(
+            let answer = self.nodes.call::<_, NodeStoreReport>(
                 node,
                 STORE_METHOD,
-                &StoreCommand::Describe,
+                &StoreMaintenanceRequest::Describe,
                 ANSWER_WAIT,
             );
             let copies = answer.await.into_iter().flat_map(|it| it.retired);
@@ -181,7 +181,7 @@ impl ReplicatedResource {
         &self,
         id: u64,
         name: &str,
-    ) -> anyhow::Result<RestoreCall> {
+    ) -> anyhow::Result<SnapshotRestoreCall> {
         let is_word = |word: &str| {
             !word.is_empty()
                 && word
@@ -217,26 +217,26 @@ impl ReplicatedResource {
 
 /// The reason why a copy that is retired on `node` is no longer needed; none while no other copy is known to be intact.
 pub(crate) async fn evidence_for(
-    nodes: &RegionNodes,
+    nodes: &RegionWithLiveNodes,
     node: &NodeId,
     copy: &RetiredCopy,
-) -> anyhow::Result<Option<DeletionEvidence>> {
+) -> anyhow::Result<Option<PurgeJustification>> {
     let read_at = match &copy.owner {
         CopyOwner::Instance(_) => match InstanceCopies::all(nodes)?
             .iter()
             .find(|it| it.owner() == copy.owner)
         {
             Some(instance) => instance.last_intact().await,
-            None => return Ok(Some(DeletionEvidence::ResourceGone)),
+            None => return Ok(Some(PurgeJustification::ResourceGone)),
         },
         CopyOwner::Cache(_) => match CacheCopies::all(nodes)?
             .iter()
             .find(|it| it.owner() == copy.owner)
         {
             Some(cache) => cache.last_intact().await,
-            None => return Ok(Some(DeletionEvidence::ResourceGone)),
+            None => return Ok(Some(PurgeJustification::ResourceGone)),
         },
         CopyOwner::Store(_) => refilled_store(nodes, node, &copy.owner).await?,
     };
-    Ok(read_at.map(DeletionEvidence::SuccessorRead))
+    Ok(read_at.map(PurgeJustification::SuccessorRead))
 }

@@ -91,7 +91,7 @@ impl ScrubRow {
 
 /// The call of AWS's API that makes a new resource from a snapshot.
 #[derive(Serialize)]
-pub(crate) struct RestoreCall {
+pub(crate) struct SnapshotRestoreCall {
     pub(crate) service: &'static str,
     pub(crate) action: &'static str,
     pub(crate) parameters: BTreeMap<&'static str, String>,

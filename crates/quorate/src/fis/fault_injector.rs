@@ -5,40 +5,40 @@ use std::sync::Arc;
 use quorate_base::{BoxedFuture, RegionName};
 use quorate_control::RemoteCatalog;
 use quorate_fis::{
-    Fault, FaultClaim, FaultError, FaultInjector, FisRegion, FisService, ResourceObservation,
-    TargetKind,
+    FaultError, FaultInjector, FisRegion, FisService, ResourceObservation, ReversibleFault,
+    SharedFaultClaim, TargetKind,
 };
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_region::transport::RpcClient;
 use quorate_wire::service::AwsService;
 
-use crate::fis::{link_cuts, observations, outage};
+use crate::fis::{cache_outage, link_cuts, observations};
 
 /// The clients for reaching one region.
 #[derive(Clone)]
-pub(super) struct RegionClients {
+pub(super) struct FisRegionClients {
     pub(super) name: RegionName,
     pub(super) remote: Arc<RemoteCatalog>,
     pub(super) caller: Arc<RpcClient>,
 }
 
 struct RegionFaultInjector {
-    own: RegionClients,
+    own: FisRegionClients,
     /// All regions that the gateway serves, including the experiment's region.
-    served: Vec<RegionClients>,
+    served: Vec<FisRegionClients>,
 }
 
 /// Creates a gateway's Fault Injection Service (FIS), which calls the other services in `apis`.
 pub(crate) fn fis_service(
-    regions: &[GatewayRegion],
+    regions: &[GatewayRegionClients],
     apis: &[Arc<dyn AwsService>],
 ) -> Arc<dyn AwsService> {
-    let reach = |region: &GatewayRegion| RegionClients {
+    let reach = |region: &GatewayRegionClients| FisRegionClients {
         name: region.name().clone(),
         remote: region.remote.clone(),
         caller: region.caller.clone(),
     };
-    let of_region = |region: &GatewayRegion| {
+    let of_region = |region: &GatewayRegionClients| {
         Arc::new(FisRegion {
             name: region.name().clone(),
             zones: region.identity.map.zones(),
@@ -54,13 +54,16 @@ pub(crate) fn fis_service(
 }
 
 impl FaultInjector for RegionFaultInjector {
-    fn inject<'a>(&'a self, hold: &'a FaultClaim) -> BoxedFuture<'a, Result<String, FaultError>> {
+    fn inject<'a>(
+        &'a self,
+        hold: &'a SharedFaultClaim,
+    ) -> BoxedFuture<'a, Result<String, FaultError>> {
         match &hold.fault {
-            Fault::Power { group, zone } => Box::pin(async move {
-                outage::begin(&self.own, hold, group, zone).await?;
+            ReversibleFault::Power { group, zone } => Box::pin(async move {
+                cache_outage::begin(&self.own, hold, group, zone).await?;
                 Ok(String::new())
             }),
-            Fault::Isolation(others) => Box::pin(link_cuts::isolate(
+            ReversibleFault::Isolation(others) => Box::pin(link_cuts::isolate(
                 &self.own,
                 others,
                 &self.served,
@@ -69,10 +72,10 @@ impl FaultInjector for RegionFaultInjector {
         }
     }
 
-    fn undo<'a>(&'a self, hold: &'a FaultClaim) -> BoxedFuture<'a, Result<(), FaultError>> {
+    fn undo<'a>(&'a self, hold: &'a SharedFaultClaim) -> BoxedFuture<'a, Result<(), FaultError>> {
         match &hold.fault {
-            Fault::Power { .. } => Box::pin(outage::end(&self.own, &hold.id)),
-            Fault::Isolation(others) => {
+            ReversibleFault::Power { .. } => Box::pin(cache_outage::end(&self.own, &hold.id)),
+            ReversibleFault::Isolation(others) => {
                 Box::pin(link_cuts::rejoin(&self.own, others, &self.served, &hold.id))
             }
         }

@@ -5,30 +5,30 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::RegionName;
-use quorate_control::{Catalog, CatalogError, Record, RegionLink, RegionLinks, Txn, retry};
+use quorate_control::{Catalog, CatalogError, CrossRegionCaller, Record, RegionLink, Txn, retry};
 use quorate_fis::FaultError;
 
-use crate::fis::fault_injector::RegionClients;
+use crate::fis::fault_injector::FisRegionClients;
 
 /// The FIS faults (holds) that keep an inter-region link cut. The record changes in one transaction with the link. Id in the
 /// catalog: the link's.
 #[derive(Clone, Serialize, Deserialize)]
-struct LinkCut {
+struct LinkCutHolds {
     holds: BTreeSet<String>,
     /// Whether the link was already cut manually before any FIS experiment cut it.
     was_cut: bool,
 }
 
-impl Record for LinkCut {
+impl Record for LinkCutHolds {
     const TABLE: &'static str = "fis/cut";
     const VERSION: u32 = 1;
 }
 
 /// Cuts a region's links to other regions for an FIS fault, and describes what is affected.
 pub(super) async fn isolate(
-    own: &RegionClients,
+    own: &FisRegionClients,
     others: &[RegionName],
-    served: &[RegionClients],
+    served: &[FisRegionClients],
     hold: &str,
 ) -> Result<String, FaultError> {
     for (from, to) in links_to_cut(own, others, served) {
@@ -50,9 +50,9 @@ pub(super) async fn isolate(
 
 /// Ends one FIS fault's cut of every link, even if one region does not respond.
 pub(super) async fn rejoin(
-    own: &RegionClients,
+    own: &FisRegionClients,
     others: &[RegionName],
-    served: &[RegionClients],
+    served: &[FisRegionClients],
     hold: &str,
 ) -> Result<(), FaultError> {
     let mut result = Ok(());
@@ -65,17 +65,17 @@ pub(super) async fn rejoin(
 /// Lists the inter-region links that isolating the region `own` must cut, each as its source and destination. They lead from `own`
 /// to each of `others`, and back from those of them that this gateway serves.
 fn links_to_cut<'a>(
-    own: &'a RegionClients,
+    own: &'a FisRegionClients,
     others: &'a [RegionName],
-    served: &'a [RegionClients],
-) -> Vec<(&'a RegionClients, &'a RegionName)> {
+    served: &'a [FisRegionClients],
+) -> Vec<(&'a FisRegionClients, &'a RegionName)> {
     let back = served.iter().filter(|reach| others.contains(&reach.name));
     let forth = others.iter().map(|other| (own, other));
     forth.chain(back.map(|from| (from, &own.name))).collect()
 }
 
 async fn change(
-    from: &RegionClients,
+    from: &FisRegionClients,
     to: &RegionName,
     hold: &str,
     holds: bool,
@@ -85,7 +85,7 @@ async fn change(
         let txn = transaction(&catalog, to.as_str(), hold, holds).await?;
         catalog.commit(txn).await
     });
-    RegionLinks::wait_until_seen(catalog.view(), &from.caller, revision.await?).await
+    CrossRegionCaller::wait_until_seen(catalog.view(), &from.caller, revision.await?).await
 }
 
 async fn transaction(
@@ -95,15 +95,15 @@ async fn transaction(
     holds: bool,
 ) -> Result<Txn, CatalogError> {
     let Some(link) = catalog.read::<RegionLink>(to).await? else {
-        return Ok(Txn::new().discard::<LinkCut>(to));
+        return Ok(Txn::new().discard::<LinkCutHolds>(to));
     };
-    // Every change of a link's `LinkCut` record also rewrites the link's own record. A condition on that record's revision therefore
+    // Every change of a link's `LinkCutHolds` record also rewrites the link's own record. A condition on that record's revision therefore
     // guards both against concurrent changes.
     let before = catalog
-        .read::<LinkCut>(to)
+        .read::<LinkCutHolds>(to)
         .await?
         .map(|stored| stored.record);
-    let mut cut = before.unwrap_or(LinkCut {
+    let mut cut = before.unwrap_or(LinkCutHolds {
         holds: BTreeSet::new(),
         was_cut: link.record.is_cut,
     });
@@ -116,7 +116,7 @@ async fn transaction(
     }
     let txn = Txn::new().replace(&link, &changed);
     Ok(if cut.holds.is_empty() {
-        txn.discard::<LinkCut>(to)
+        txn.discard::<LinkCutHolds>(to)
     } else {
         txn.put(to, &cut)
     })
@@ -148,7 +148,7 @@ mod tests {
                 let link = catalog.read::<RegionLink>("eu").await.unwrap().unwrap();
                 assert_eq!(link.record.is_cut, is_cut, "{was_cut} {hold} {holds}");
             }
-            assert!(catalog.list::<LinkCut>().await.unwrap().is_empty());
+            assert!(catalog.list::<LinkCutHolds>().await.unwrap().is_empty());
         }
     }
 }

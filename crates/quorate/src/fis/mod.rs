@@ -1,9 +1,9 @@
 //! Support for AWS FIS beyond the APIs: lasting faults, and observations of a region's internal state (`docs/design/services.md`).
 
+mod cache_outage;
 mod fault_injector;
 mod link_cuts;
 mod observations;
-mod outage;
 mod outage_executor;
 
 pub(crate) use fault_injector::fis_service;

@@ -2,11 +2,11 @@
 
 use quorate_dynamodb::status_report::{TableStatusCollector, TableStatusReport};
 use quorate_fis::{FaultError, ResourceObservation, TargetKind};
-use quorate_views::metrics::ResourceHealth;
-use quorate_views::status::{RegionStatus, ResourceStatus, region_status};
+use quorate_views::metrics::ResourceMemberHealth;
+use quorate_views::status::{MemberStatusRow, RegionStatus, region_status};
 
-use crate::fis::fault_injector::RegionClients;
-use crate::fis::outage::CachePowerOutage;
+use crate::fis::cache_outage::CacheOutageRecord;
+use crate::fis::fault_injector::FisRegionClients;
 
 /// A member in one of these states has not recovered from a fault.
 const UNSETTLED: [&str; 3] = ["rebooting", "failing-over", "starting"];
@@ -16,12 +16,12 @@ const CAUGHT_UP_MS: u64 = 1_000;
 /// Observes, for an FIS experiment, the state of a DB instance, a cluster or a replication group. An instance of a cluster is
 /// seen as its cluster.
 pub(super) async fn of_engines(
-    own: &RegionClients,
+    own: &FisRegionClients,
     kind: TargetKind,
     id: &str,
 ) -> Result<Option<ResourceObservation>, FaultError> {
     let catalog = own.remote.catalog();
-    let all = ResourceHealth::all(&status(own).await?, catalog.view())?;
+    let all = ResourceMemberHealth::all(&status(own).await?, catalog.view())?;
     let found = all.into_iter().find(|resource| match kind {
         TargetKind::DbInstance => {
             resource.kind != "cache" && resource.members.iter().any(|m| m.id == id)
@@ -36,7 +36,7 @@ pub(super) async fn of_engines(
     };
     // Treat the cache nodes in a zone with a simulated power outage as down at once. Their agents report a frozen engine only after
     // its health check has timed out.
-    for outage in catalog.view().list::<CachePowerOutage>()? {
+    for outage in catalog.view().list::<CacheOutageRecord>()? {
         if resource.kind == "cache" && outage.record.group == id {
             let zone = Some(outage.record.zone);
             for member in resource.members.iter_mut().filter(|m| m.zone == zone) {
@@ -44,7 +44,7 @@ pub(super) async fn of_engines(
             }
         }
     }
-    let place = |member: &ResourceStatus| match &member.zone {
+    let place = |member: &MemberStatusRow| match &member.zone {
         Some(zone) if member.id == resource.id => zone.to_string(),
         Some(zone) => format!("{zone} ({})", member.id),
         None => member.id.clone(),
@@ -64,8 +64,8 @@ pub(super) async fn of_engines(
 /// Observes the state of a global table for an FIS experiment. Each replication direction from a served region to another one
 /// counts as a copy.
 pub(super) async fn of_table(
-    own: &RegionClients,
-    served: &[RegionClients],
+    own: &FisRegionClients,
+    served: &[FisRegionClients],
     name: &str,
 ) -> Result<Option<ResourceObservation>, FaultError> {
     let Some(first) = table(own, name).await? else {
@@ -96,16 +96,19 @@ pub(super) async fn of_table(
     }))
 }
 
-async fn tables(reach: &RegionClients) -> Result<Vec<TableStatusReport>, FaultError> {
+async fn tables(reach: &FisRegionClients) -> Result<Vec<TableStatusReport>, FaultError> {
     let surveyor = TableStatusCollector::new(reach.remote.catalog(), reach.caller.clone());
     Ok(surveyor.survey().await?)
 }
 
-async fn table(reach: &RegionClients, name: &str) -> Result<Option<TableStatusReport>, FaultError> {
+async fn table(
+    reach: &FisRegionClients,
+    name: &str,
+) -> Result<Option<TableStatusReport>, FaultError> {
     Ok(tables(reach).await?.into_iter().find(|t| t.name == name))
 }
 
-async fn status(own: &RegionClients) -> Result<RegionStatus, FaultError> {
+async fn status(own: &FisRegionClients) -> Result<RegionStatus, FaultError> {
     let status = region_status(&own.name, &own.remote, None).await;
     status.map_err(|error| FaultError(format!("The region cannot be seen: {error}.")))
 }

@@ -11,11 +11,11 @@ use nix::sys::signal::Signal;
 use tokio_util::sync::CancellationToken;
 
 use quorate_base::ZoneName;
-use quorate_control::{CatalogError, Lease, View};
-use quorate_installation::processes::{process_tree, signal_tree};
+use quorate_control::{CatalogError, NodeLeaseHandle, View};
+use quorate_installation::process_tree::{process_tree, signal_tree};
 
-use crate::agents::AgentParts;
-use crate::fis::outage::{CachePowerOutage, report_key};
+use crate::agents::AgentDependencies;
+use crate::fis::cache_outage::{CacheOutageRecord, report_key};
 
 /// The polling interval for engines that were started during an outage.
 const FREEZE_EVERY: Duration = Duration::from_millis(500);
@@ -23,10 +23,10 @@ const FREEZE_EVERY: Duration = Duration::from_millis(500);
 const OVERDUE_AFTER: Duration = Duration::from_secs(30);
 
 /// Carries out simulated power outages of caches on one node.
-struct PowerOutageExecutor {
+struct CacheOutageExecutor {
     /// The folder of the node's cache members.
     caches: PathBuf,
-    lease: Lease,
+    lease: NodeLeaseHandle,
     /// When this node first saw each simulated power outage that FIS has requested.
     seen: BTreeMap<String, Instant>,
     /// For each active simulated power outage, the resource id of the replication group that it affects.
@@ -36,10 +36,10 @@ struct PowerOutageExecutor {
 /// Applies FIS's simulated power outages of this zone to the node's caches, until `stop`. All outages end then, because a frozen
 /// engine could not shut down cleanly.
 pub(crate) fn follow_outages(
-    parts: &AgentParts<'_>,
+    parts: &AgentDependencies<'_>,
     stop: CancellationToken,
 ) -> impl Future<Output = ()> + use<> {
-    let switch = PowerOutageExecutor {
+    let switch = CacheOutageExecutor {
         caches: parts.folder.join("caches"),
         lease: parts.lease.clone(),
         seen: BTreeMap::new(),
@@ -51,7 +51,7 @@ pub(crate) fn follow_outages(
 }
 
 async fn follow(
-    mut switch: PowerOutageExecutor,
+    mut switch: CacheOutageExecutor,
     view: View,
     zone: ZoneName,
     stop: CancellationToken,
@@ -71,13 +71,13 @@ async fn follow(
     }
 }
 
-impl PowerOutageExecutor {
+impl CacheOutageExecutor {
     fn ordered(
         &mut self,
         view: &View,
         zone: &ZoneName,
     ) -> Result<BTreeMap<String, String>, CatalogError> {
-        let mut outages = view.list::<CachePowerOutage>()?;
+        let mut outages = view.list::<CacheOutageRecord>()?;
         outages.retain(|outage| outage.record.zone == *zone);
         self.seen
             .retain(|id, _| outages.iter().any(|o| o.id == *id));

@@ -7,5 +7,5 @@ mod settings;
 
 pub(crate) use api::{api_address, listen_at_api_address};
 pub(crate) use node::spawn_network;
-pub(crate) use ports::RegionPorts;
+pub(crate) use ports::RegionEndpointAllocator;
 pub(crate) use settings::{keep_registered, source_addresses};

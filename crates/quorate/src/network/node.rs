@@ -8,23 +8,23 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use quorate_control::{Lease, View};
+use quorate_control::{NodeLeaseHandle, View};
 use quorate_firewall::{Firewall, PortRule, PortRules};
-use quorate_floating::{AddressDriver, AddressDriverConfig};
-use quorate_installation::network::EXPOSING_SERVICES;
-use quorate_network::{FIREWALL_WARNING, REFUSALS_KEY, RegionRestrictions};
+use quorate_floating::{FloatingAddressDriver, FloatingDriverConfig};
+use quorate_installation::network_settings::EXPOSING_SERVICES;
+use quorate_network::{FIREWALL_WARNING, REFUSALS_KEY, RegionSourceRestrictions};
 use quorate_region::transport::RpcRouter;
 
 use super::keep_registered;
-use crate::agents::AgentParts;
-use crate::threads::ThreadPool;
+use crate::agents::AgentDependencies;
+use crate::thread_pools::OwnedTokioRuntime;
 
 /// The interval at which refusals are counted, and a failed change is tried again.
 const COUNT_EVERY: Duration = Duration::from_secs(2);
 
 /// Spawns the node's network tasks. `is_alone` is set once no other process runs as this node, and `stopping` when it stops.
 pub(crate) fn spawn_network(
-    parts: &AgentParts<'_>,
+    parts: &AgentDependencies<'_>,
     (is_alone, stopping): (&CancellationToken, &CancellationToken),
     router: &mut RpcRouter,
     tasks: &mut JoinSet<()>,
@@ -41,7 +41,7 @@ pub(crate) fn spawn_network(
     }
     let mut driving = None;
     if !config.floating_addresses.is_empty() {
-        let driver = AddressDriverConfig {
+        let driver = FloatingDriverConfig {
             node: own.info.id.clone(),
             pool: config.floating_pool(),
             ranges: config.floating_addresses.clone(),
@@ -53,8 +53,8 @@ pub(crate) fn spawn_network(
             stopping: stopping.clone(),
         };
         driving = Some((
-            ThreadPool::start_awaited("addresses")?,
-            AddressDriver::new(driver, router),
+            OwnedTokioRuntime::start_awaited("addresses")?,
+            FloatingAddressDriver::new(driver, router),
         ));
     }
     let settings = move |sources| config.node_settings(sources);
@@ -73,15 +73,15 @@ pub(crate) fn spawn_network(
 }
 
 /// Has the kernel admit only the sources of their security groups to the engines at `address`, until the future is dropped.
-async fn filter_engines(view: View, address: IpAddr, lease: Lease) {
-    let mut changes = view.watch(&RegionRestrictions::keys(EXPOSING_SERVICES));
+async fn filter_engines(view: View, address: IpAddr, lease: NodeLeaseHandle) {
+    let mut changes = view.watch(&RegionSourceRestrictions::keys(EXPOSING_SERVICES));
     let mut recent = lease.recent_ports().watch();
     let mut firewall = Firewall::default();
     let mut rules = PortRules::new();
     loop {
         changes.mark_unchanged();
         let ports = recent.borrow_and_update().clone();
-        match RegionRestrictions::read(&view, EXPOSING_SERVICES) {
+        match RegionSourceRestrictions::read(&view, EXPOSING_SERVICES) {
             Ok(admission) => {
                 let restricted = admission.servers_at(address, ports).into_iter();
                 rules = restricted
@@ -116,7 +116,7 @@ async fn filter_engines(view: View, address: IpAddr, lease: Lease) {
     }
 }
 
-fn apply(firewall: &mut Firewall, rules: &PortRules, lease: &Lease) {
+fn apply(firewall: &mut Firewall, rules: &PortRules, lease: &NodeLeaseHandle) {
     let counted = firewall.apply(rules).and_then(|()| firewall.refusals());
     let warning = counted.as_ref().err().map(|error| {
         format!("Security groups do not protect the engines' own ports on this host: that needs nftables in the kernel, and CAP_NET_ADMIN ({error}).")

@@ -12,8 +12,8 @@ use quorate_base::RegionName;
 use quorate_control::{EndpointAddress, EndpointAllocator};
 use quorate_floating::find_occupied;
 use quorate_gateway::relay::Relay;
-use quorate_installation::region_clients::GatewayRegion;
-use quorate_network::{AddressAllocator, RegionHosts};
+use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_network::{AddressAllocator, RegionHostSettings};
 
 /// The addresses that are probed together. Most requests need no more, and switches limit the rate of ARP.
 const PROBED_AT_ONCE: usize = 4;
@@ -21,21 +21,21 @@ const PROBED_AT_ONCE: usize = 4;
 const PROBE_COUNTS: Duration = Duration::from_millis(500);
 
 /// The addresses of one region's endpoints: from its pool if it has one, and else the relay's own.
-pub(crate) struct RegionPorts {
+pub(crate) struct RegionEndpointAllocator {
     relay: Relay,
-    region: GatewayRegion,
+    region: GatewayRegionClients,
     range: RangeInclusive<u16>,
     /// Whether each recently probed address was free. The lock also lets one request choose at a time.
     probed: Mutex<BTreeMap<IpAddr, (bool, Instant)>>,
 }
 
-impl RegionPorts {
+impl RegionEndpointAllocator {
     pub(crate) fn new(
         relay: Relay,
-        region: GatewayRegion,
+        region: GatewayRegionClients,
         (first, last): (u16, u16),
-    ) -> RegionPorts {
-        RegionPorts {
+    ) -> RegionEndpointAllocator {
+        RegionEndpointAllocator {
             relay,
             region,
             range: first..=last,
@@ -101,7 +101,8 @@ impl RegionPorts {
 
     /// The addresses that other machines have. If no node can say, the holder's own probes are the only check.
     fn probe(&self, addresses: &[IpAddr]) -> Vec<IpAddr> {
-        let hosts = RegionHosts::read(self.region.remote.catalog().view()).unwrap_or_default();
+        let hosts =
+            RegionHostSettings::read(self.region.remote.catalog().view()).unwrap_or_default();
         let found =
             Handle::current().block_on(find_occupied(&hosts, &self.region.caller, addresses));
         if found.is_none() {
@@ -113,7 +114,7 @@ impl RegionPorts {
     }
 }
 
-impl EndpointAllocator for RegionPorts {
+impl EndpointAllocator for RegionEndpointAllocator {
     fn reserve(&self, wanted: EndpointAddress) -> Option<EndpointAddress> {
         let floating = wanted
             .host

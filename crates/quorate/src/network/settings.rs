@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use quorate_control::{Catalog, CatalogError, NodeRecord, Txn, key_of};
-use quorate_network::HostSettings;
+use quorate_network::ProcessNetworkSettings;
 
 const RETRY: Duration = Duration::from_millis(200);
 /// The least time between two writes. The controller removes at once the record of a gateway whose clock is far behind.
@@ -33,11 +33,12 @@ pub(crate) fn source_addresses(nodes: impl IntoIterator<Item = SocketAddr>) -> B
 pub(crate) async fn keep_registered(
     catalog: Catalog,
     id: String,
-    settings: impl Fn(BTreeSet<IpAddr>) -> HostSettings,
+    settings: impl Fn(BTreeSet<IpAddr>) -> ProcessNetworkSettings,
 ) {
-    let mut changes = catalog
-        .view()
-        .watch(&[key_of::<NodeRecord>(""), key_of::<HostSettings>(&id)]);
+    let mut changes = catalog.view().watch(&[
+        key_of::<NodeRecord>(""),
+        key_of::<ProcessNetworkSettings>(&id),
+    ]);
     let mut is_due = true;
     loop {
         changes.mark_unchanged();
@@ -50,7 +51,7 @@ pub(crate) async fn keep_registered(
                 continue;
             }
         }
-        is_due = match timeout(HostSettings::REWRITE_EVERY, changes.changed()).await {
+        is_due = match timeout(ProcessNetworkSettings::REWRITE_EVERY, changes.changed()).await {
             Ok(Ok(())) => false,
             Ok(Err(_)) => return,
             Err(_) => true,
@@ -62,12 +63,15 @@ pub(crate) async fn keep_registered(
 async fn register(
     catalog: &Catalog,
     id: &str,
-    settings: impl Fn(BTreeSet<IpAddr>) -> HostSettings,
+    settings: impl Fn(BTreeSet<IpAddr>) -> ProcessNetworkSettings,
     is_due: bool,
 ) -> Result<bool, CatalogError> {
     let nodes = catalog.list::<NodeRecord>().await?;
     let wanted = settings(source_addresses(nodes.iter().map(|it| it.record.address)));
-    let known = catalog.view().read::<HostSettings>(id)?.map(|it| it.record);
+    let known = catalog
+        .view()
+        .read::<ProcessNetworkSettings>(id)?
+        .map(|it| it.record);
     let is_current =
         known.is_some_and(|it| it == wanted || (!is_due && it.sources == wanted.sources));
     if !is_current {

@@ -4,11 +4,13 @@ use nix::sys::signal::Signal;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 
-use quorate_console::NodeOperation;
-use quorate_installation::control_socket::{LINE_BYTES_MAX, ZoneAction, ZoneAnswer, ZoneRow};
-use quorate_installation::processes::{engines_below, mounts_below};
+use quorate_console::NodeFaultOperation;
+use quorate_installation::control_socket_client::{
+    ControlSocketCommand, LINE_BYTES_MAX, NodeListingRow, ZoneCommandReply,
+};
+use quorate_installation::process_tree::{engines_below, mounts_below};
 
-use crate::up::children::{NodeSelector, NodeSupervisor};
+use crate::up::node_supervisor::{NodeSelector, NodeSupervisor};
 
 /// Serves zone commands on the control socket of `quorate up`, until the future is dropped.
 pub(crate) async fn serve_control(listener: UnixListener, children: NodeSupervisor) {
@@ -31,32 +33,37 @@ async fn answer(stream: UnixStream, children: &NodeSupervisor) -> anyhow::Result
     BufReader::new(read.take(LINE_BYTES_MAX))
         .read_line(&mut line)
         .await?;
-    let answer = match serde_json::from_str::<ZoneAction>(&line) {
-        Err(e) => ZoneAnswer::Failed(format!("not understood: {e}")),
+    let answer = match serde_json::from_str::<ControlSocketCommand>(&line) {
+        Err(e) => ZoneCommandReply::Failed(format!("not understood: {e}")),
         Ok(action) => match act(&action, children).await {
-            Ok(rows) => ZoneAnswer::Done(rows),
-            Err(e) => ZoneAnswer::Failed(e.to_string()),
+            Ok(rows) => ZoneCommandReply::Done(rows),
+            Err(e) => ZoneCommandReply::Failed(e.to_string()),
         },
     };
     write.write_all(&serde_json::to_vec(&answer)?).await?;
     Ok(write.write_all(b"\n").await?)
 }
 
-async fn act(action: &ZoneAction, children: &NodeSupervisor) -> anyhow::Result<Vec<ZoneRow>> {
+async fn act(
+    action: &ControlSocketCommand,
+    children: &NodeSupervisor,
+) -> anyhow::Result<Vec<NodeListingRow>> {
     let (nodes, verb) = match action.clone() {
-        ZoneAction::States => return Ok(children.states().await),
-        ZoneAction::List => return Ok(with_engines(children.states().await)),
-        ZoneAction::Kill(zone) => (NodeSelector::Zone(zone), NodeOperation::Kill),
-        ZoneAction::Start(zone) => (NodeSelector::Zone(zone), NodeOperation::Start),
-        ZoneAction::Pause(zone) => (NodeSelector::Zone(zone), NodeOperation::Pause),
-        ZoneAction::Resume(zone) => (NodeSelector::Zone(zone), NodeOperation::Resume),
-        ZoneAction::Node(node, verb) => (NodeSelector::One(node), verb),
+        ControlSocketCommand::States => return Ok(children.states().await),
+        ControlSocketCommand::List => return Ok(with_engines(children.states().await)),
+        ControlSocketCommand::Kill(zone) => (NodeSelector::Zone(zone), NodeFaultOperation::Kill),
+        ControlSocketCommand::Start(zone) => (NodeSelector::Zone(zone), NodeFaultOperation::Start),
+        ControlSocketCommand::Pause(zone) => (NodeSelector::Zone(zone), NodeFaultOperation::Pause),
+        ControlSocketCommand::Resume(zone) => {
+            (NodeSelector::Zone(zone), NodeFaultOperation::Resume)
+        }
+        ControlSocketCommand::Node(node, verb) => (NodeSelector::One(node), verb),
     };
     match verb {
-        NodeOperation::Kill => children.kill(&nodes).await?,
-        NodeOperation::Start => children.start(&nodes).await?,
-        NodeOperation::Pause => children.signal(&nodes, Signal::SIGSTOP).await?,
-        NodeOperation::Resume => children.signal(&nodes, Signal::SIGCONT).await?,
+        NodeFaultOperation::Kill => children.kill(&nodes).await?,
+        NodeFaultOperation::Start => children.start(&nodes).await?,
+        NodeFaultOperation::Pause => children.signal(&nodes, Signal::SIGSTOP).await?,
+        NodeFaultOperation::Resume => children.signal(&nodes, Signal::SIGCONT).await?,
     }
     tracing::info!(?action, "zone");
     let mut rows = children.states().await;
@@ -64,7 +71,7 @@ async fn act(action: &ZoneAction, children: &NodeSupervisor) -> anyhow::Result<V
     Ok(with_engines(rows))
 }
 
-fn with_engines(mut rows: Vec<ZoneRow>) -> Vec<ZoneRow> {
+fn with_engines(mut rows: Vec<NodeListingRow>) -> Vec<NodeListingRow> {
     for row in &mut rows {
         row.engines = row.pid.map(engines_below).unwrap_or_default();
         row.mounts = row.pid.map(mounts_below).unwrap_or_default();

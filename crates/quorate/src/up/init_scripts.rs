@@ -9,7 +9,7 @@ use tokio::process::{Child, Command};
 
 use quorate_installation::client::ApiClient;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::processes::kill_tree;
+use quorate_installation::process_tree::kill_tree;
 
 use crate::output::say;
 
@@ -59,7 +59,7 @@ pub(super) async fn run_scripts(
             .env("QUORATE_DATA", layout.root())
             .env("PATH", &path);
         command.envs(on_path("aws").map(|aws| ("QUORATE_AWS", aws)));
-        let mut script = RunningScript(
+        let mut script = RunningInitScript(
             command
                 .spawn()
                 .with_context(|| format!("cannot run {name}"))?,
@@ -71,9 +71,9 @@ pub(super) async fn run_scripts(
 }
 
 /// A running script. It is killed with all its children if the region stops.
-struct RunningScript(Child);
+struct RunningInitScript(Child);
 
-impl Drop for RunningScript {
+impl Drop for RunningInitScript {
     fn drop(&mut self) {
         if self.0.id().is_some_and(|pid| !kill_tree(pid.cast_signed())) {
             tracing::warn!("processes of a script are still there");

@@ -11,24 +11,24 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_base::{NodeId, RegionName};
 use quorate_elasticache::model::HostEngineList as CacheHost;
-use quorate_engines::{EngineAccount, remove_leftovers};
+use quorate_engines::{EngineOsAccount, remove_leftovers};
 use quorate_gateway::front_door::ApiBackends;
 use quorate_installation::access_keys;
 use quorate_installation::client::ApiClient;
-use quorate_installation::config::Config;
-use quorate_installation::layout::{DataFolder, InitialAccessKey, RunningProcess};
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::layout::{DataFolder, InitialAccessKey, RunningProcessRecord};
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_links::link_all;
 use quorate_rds::model::HostEngineList;
-use quorate_recovery::{ArchiveKeyState, flush, key_state, make_key_private, protect};
+use quorate_recovery::{ArchiveKeyPresence, flush, key_state, make_key_private, protect};
 
-use crate::gateway::{ApiListener, Gateway};
+use crate::gateway::{BoundApiPort, Gateway};
 use crate::output::say;
-use crate::up::children::NodeSupervisor;
 use crate::up::control_socket::serve_control;
 use crate::up::init_scripts::run_scripts;
 use crate::up::moto::MotoServer;
-use crate::{example, welcome_message};
+use crate::up::node_supervisor::NodeSupervisor;
+use crate::{example_resources, welcome_message};
 
 /// The delay between attempts to reach a region's catalog at startup.
 const RETRY: Duration = Duration::from_millis(20);
@@ -36,14 +36,14 @@ const RETRY: Duration = Duration::from_millis(20);
 const HOSTS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state of a `quorate up` process that survives a test mode reset.
-pub(super) struct UpProcessState {
+pub(super) struct PersistentUpState {
     pub(super) layout: DataFolder,
     pub(super) is_temporary: bool,
-    pub(super) config: Config,
+    pub(super) config: InstallationConfig,
     pub(super) regions: Vec<RegionName>,
     pub(super) nodes: Vec<NodeId>,
     pub(super) node_options: Vec<String>,
-    pub(super) listener: ApiListener,
+    pub(super) listener: BoundApiPort,
     pub(super) moto: Option<MotoServer>,
     /// Whether the first region gets one resource of each service.
     pub(super) example: bool,
@@ -53,17 +53,20 @@ pub(super) struct UpProcessState {
 
 /// Why `quorate up` has ended its regions: a stop or a reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum StopReason {
+pub(super) enum RegionStopReason {
     Stop,
     Reset,
 }
 
-impl UpProcessState {
+impl PersistentUpState {
     /// Runs the regions until a stop or a reset. Returns when all nodes have exited.
-    pub(super) async fn run_regions(&self, stop: &CancellationToken) -> anyhow::Result<StopReason> {
+    pub(super) async fn run_regions(
+        &self,
+        stop: &CancellationToken,
+    ) -> anyhow::Result<RegionStopReason> {
         let layout = &self.layout;
         let ends = stop.child_token();
-        let follow = |region| GatewayRegion::follow(layout, region);
+        let follow = |region| GatewayRegionClients::follow(layout, region);
         let control = listen_control(layout)?;
         let children = NodeSupervisor::new(
             layout.clone(),
@@ -89,12 +92,12 @@ impl UpProcessState {
         let served = stop.run_until_cancelled(async {
             self.get_ready(&regions, backends, running).await?;
             self.listener.switch.reset_requested().await;
-            Ok(StopReason::Reset)
+            Ok(RegionStopReason::Reset)
         });
-        let end = served.await.unwrap_or(Ok(StopReason::Stop));
+        let end = served.await.unwrap_or(Ok(RegionStopReason::Stop));
         ends.cancel();
         tasks.iter().for_each(|task| task.abort());
-        if self.is_temporary || matches!(end, Ok(StopReason::Reset)) {
+        if self.is_temporary || matches!(end, Ok(RegionStopReason::Reset)) {
             children.discard_all().await?;
             self.remove_leftovers()?;
         } else {
@@ -112,7 +115,7 @@ impl UpProcessState {
     /// Cleans up after the nodes' engines. Engines' folders lie two levels below a node's. An Aurora reader's second engine has a
     /// folder within the first's.
     fn remove_leftovers(&self) -> anyhow::Result<()> {
-        let account = EngineAccount::resolve(Some(&self.config.engine_account))?;
+        let account = EngineOsAccount::resolve(Some(&self.config.engine_account))?;
         let below = |folder: PathBuf| {
             std::fs::read_dir(folder)
                 .into_iter()
@@ -137,9 +140,9 @@ impl UpProcessState {
 
     async fn get_ready(
         &self,
-        regions: &[GatewayRegion],
+        regions: &[GatewayRegionClients],
         backends: ApiBackends,
-        mut running: RunningProcess,
+        mut running: RunningProcessRecord,
     ) -> anyhow::Result<()> {
         let layout = &self.layout;
         let switch = &self.listener.switch;
@@ -157,7 +160,7 @@ impl UpProcessState {
         }
         let api = ApiClient::of(layout, self.regions[0].clone())?;
         if self.example {
-            say(&example::fill(&api).await);
+            say(&example_resources::fill(&api).await);
         }
         if let Some(folder) = &self.scripts {
             run_scripts(folder, layout, &api).await?;
@@ -186,7 +189,7 @@ impl UpProcessState {
         Ok(())
     }
 
-    async fn set_up(&self, regions: &[GatewayRegion]) -> anyhow::Result<()> {
+    async fn set_up(&self, regions: &[GatewayRegionClients]) -> anyhow::Result<()> {
         store_key(regions, &self.layout.credentials()?, &self.config).await;
         for region in regions {
             tokio::join!(give_key(&self.layout, region), hosts_known(region)).0?;
@@ -202,7 +205,11 @@ impl UpProcessState {
 }
 
 /// Returns when every region has this access key.
-pub(crate) async fn store_key(regions: &[GatewayRegion], key: &InitialAccessKey, config: &Config) {
+pub(crate) async fn store_key(
+    regions: &[GatewayRegionClients],
+    key: &InitialAccessKey,
+    config: &InstallationConfig,
+) {
     for region in regions {
         while let Err(error) =
             access_keys::store(&region.remote.catalog(), key, &config.account_id).await
@@ -214,8 +221,11 @@ pub(crate) async fn store_key(regions: &[GatewayRegion], key: &InitialAccessKey,
 }
 
 /// Creates the archive's encryption key for a region, unless it has one: the operator may have moved the key file elsewhere.
-pub(crate) async fn give_key(layout: &DataFolder, region: &GatewayRegion) -> anyhow::Result<()> {
-    if key_state(layout, &region.remote.catalog()).await? == ArchiveKeyState::None {
+pub(crate) async fn give_key(
+    layout: &DataFolder,
+    region: &GatewayRegionClients,
+) -> anyhow::Result<()> {
+    if key_state(layout, &region.remote.catalog()).await? == ArchiveKeyPresence::None {
         protect(layout, region).await?;
     }
     make_key_private(layout)
@@ -223,7 +233,7 @@ pub(crate) async fn give_key(layout: &DataFolder, region: &GatewayRegion) -> any
 
 /// Waits until every node has reported its host's engines, so that the first instance can be placed. It has a timeout, since a
 /// killed zone may stay down.
-async fn hosts_known(region: &GatewayRegion) {
+async fn hosts_known(region: &GatewayRegionClients) {
     let view = region.remote.catalog().view().clone();
     let nodes = region.identity.map.nodes.len();
     let mut wakeup = view.subscribe();

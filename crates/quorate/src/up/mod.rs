@@ -2,15 +2,15 @@
 //!
 //! Owns its children: they end with it, however it ends (their standard input closes).
 
-mod children;
 mod container;
 mod control_socket;
 mod init_scripts;
 mod lifecycle;
 mod moto;
+mod node_supervisor;
 mod run;
 
-pub(crate) use children::NodeSupervisor;
 pub(crate) use init_scripts::on_path;
 pub(crate) use lifecycle::{give_key, store_key};
+pub(crate) use node_supervisor::NodeSupervisor;
 pub(crate) use run::run_up;

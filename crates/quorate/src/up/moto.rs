@@ -11,9 +11,9 @@ use anyhow::{Context, bail, ensure};
 use http::Method;
 
 use quorate_base::AccountId;
-use quorate_installation::health::call_unsigned;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::processes::{kill_tree, runs};
+use quorate_installation::process_tree::{kill_tree, runs};
+use quorate_installation::unsigned_client::call_unsigned;
 
 const PROGRAM: &str = "moto_server";
 const TIMEOUT: Duration = Duration::from_secs(120);

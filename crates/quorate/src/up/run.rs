@@ -7,20 +7,20 @@ use anyhow::{Context, ensure};
 use tokio_util::sync::CancellationToken;
 
 use quorate_gateway::forward::DEFAULT;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
 use quorate_installation::region_setup::{
     ensure_credentials, ensure_region, make_open_folder, make_own_folder,
 };
-use quorate_installation::{access_keys, test_folder};
+use quorate_installation::{access_keys, test_mode_folder};
 
-use crate::cli::{PublishPorts, UpArgs};
-use crate::gateway::ApiListener;
+use crate::cli::{PublishedPortsMode, UpArgs};
+use crate::gateway::BoundApiPort;
 use crate::output::say;
 use crate::shutdown;
 use crate::up::container::has_own_network;
-use crate::up::lifecycle::{StopReason, UpProcessState};
+use crate::up::lifecycle::{PersistentUpState, RegionStopReason};
 use crate::up::moto::MotoServer;
 
 /// The timeout for the regions' threads to exit at a stop or a test mode reset.
@@ -31,16 +31,16 @@ pub(crate) async fn run_up(args: UpArgs) -> anyhow::Result<()> {
     let config = configure(&args)?;
     let stop = shutdown::of_region(args.passing)?;
     if args.data.test && args.data.data.is_none() {
-        let (layout, _lock) = test_folder::take_temporary()?;
+        let (layout, _lock) = test_mode_folder::take_temporary()?;
         let ran = run_in(layout.clone(), config, args, stop).await;
-        return ran.and(test_folder::remove_temporary(&layout));
+        return ran.and(test_mode_folder::remove_temporary(&layout));
     }
     let layout = args.data.layout()?;
     let is_passing = args.passing;
     make_open_folder(layout.root())?;
     let _lock = layout.take_lock()?;
     check_keys(&layout, &config)?;
-    test_folder::claim(&layout, args.data.test)?;
+    test_mode_folder::claim(&layout, args.data.test)?;
     run_in(layout.clone(), config, args, stop).await?;
     if is_passing {
         std::fs::remove_dir_all(layout.root())
@@ -50,7 +50,7 @@ pub(crate) async fn run_up(args: UpArgs) -> anyhow::Result<()> {
 }
 
 /// Checks the root key before the nodes start. Each node would refuse a wrong key too, but only in its log.
-fn check_keys(layout: &DataFolder, config: &Config) -> anyhow::Result<()> {
+fn check_keys(layout: &DataFolder, config: &InstallationConfig) -> anyhow::Result<()> {
     let keys = RootKeys::of(config)?;
     for region in layout.regions() {
         let nodes = layout.nodes(&region);
@@ -67,21 +67,21 @@ fn check_keys(layout: &DataFolder, config: &Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn configure(args: &UpArgs) -> anyhow::Result<Config> {
-    let mut config = Config::load(args.gateway.config.as_deref())?;
+fn configure(args: &UpArgs) -> anyhow::Result<InstallationConfig> {
+    let mut config = InstallationConfig::load(args.gateway.config.as_deref())?;
     config.is_for_tests = args.data.test;
     config.tables_per_key = args.tables_per_key;
     config.skip_other_types |= args.skip_other_types;
     config.policies = config.policies.or(args
         .data
         .test
-        .then_some(quorate_iam::PolicyEnforcement::Off));
+        .then_some(quorate_iam::PolicyEnforcementMode::Off));
     config.endpoint_ports = args.endpoint_ports.unwrap_or(config.endpoint_ports);
     let is_published = match args.publish {
-        PublishPorts::Yes => true,
-        PublishPorts::No => false,
+        PublishedPortsMode::Yes => true,
+        PublishedPortsMode::No => false,
         // Publish a container's ports automatically only if the operator has left the endpoint address at loopback.
-        PublishPorts::Auto => config.endpoint_address.is_loopback() && has_own_network()?,
+        PublishedPortsMode::Auto => config.endpoint_address.is_loopback() && has_own_network()?,
     };
     if is_published {
         config.publish();
@@ -106,7 +106,7 @@ fn configure(args: &UpArgs) -> anyhow::Result<Config> {
 /// Runs the regions in a data folder. The caller holds the folder's lock.
 async fn run_in(
     layout: DataFolder,
-    mut config: Config,
+    mut config: InstallationConfig,
     mut args: UpArgs,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
@@ -139,7 +139,7 @@ async fn run_in(
         Some(key) => layout.save_credentials(&key)?,
         None => drop(ensure_credentials(&layout)?),
     }
-    let (listener, serving) = ApiListener::open(&config, &stop).await?;
+    let (listener, serving) = BoundApiPort::open(&config, &stop).await?;
     let moto = args
         .with
         .map(|_| MotoServer::start(&layout, &config.account_id))
@@ -154,7 +154,7 @@ async fn run_in(
         let map = ensure_region(&layout, region, u8::try_from(ordinal)?, args.nodes_per_zone)?;
         nodes.extend(map.nodes.into_iter().map(|node| node.id));
     }
-    let site = Arc::new(UpProcessState {
+    let site = Arc::new(PersistentUpState {
         layout,
         is_temporary,
         config,
@@ -178,7 +178,7 @@ async fn run_in(
 /// Runs the regions, and restarts them after each test mode reset. Each start gets its own Tokio runtime, so that no old task
 /// reaches the new nodes.
 async fn run_with_resets(
-    site: &Arc<UpProcessState>,
+    site: &Arc<PersistentUpState>,
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
     loop {
@@ -190,10 +190,10 @@ async fn run_with_resets(
             runtime.shutdown_timeout(END_TIMEOUT);
             end
         });
-        if life.await?? == StopReason::Stop {
+        if life.await?? == RegionStopReason::Stop {
             return Ok(());
         }
-        test_folder::erase_resources(&site.layout)?;
+        test_mode_folder::erase_resources(&site.layout)?;
         if let Some(moto) = &site.moto {
             moto.reset().await?;
         }

@@ -10,11 +10,11 @@ use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin};
 use tokio::task::JoinSet;
 
 use quorate_aurora::mount_protocol::{MountCommand, MountEvent, MountSpec};
-use quorate_installation::processes::runs;
+use quorate_installation::process_tree::runs;
 use quorate_installation::region_clients::keep_directory;
 use quorate_region::ProcessIdentity;
 use quorate_region::transport::RpcClient;
-use quorate_volume::{OpenError, PageIoError};
+use quorate_volume::{PageIoError, VolumeOpenError};
 
 use super::storage::MountStorage;
 
@@ -44,7 +44,7 @@ pub(crate) fn main() -> ExitCode {
     let ended = runtime.block_on(run());
     if let Err(e) = &ended {
         tracing::error!(error = format!("{e:#}"), "the mount has failed");
-        let fenced = matches!(e.downcast_ref(), Some(OpenError::Fenced(_)))
+        let fenced = matches!(e.downcast_ref(), Some(VolumeOpenError::Fenced(_)))
             || e.downcast_ref() == Some(&PageIoError::Fenced);
         report(&MountEvent::Ended {
             why: format!("{e:#}"),

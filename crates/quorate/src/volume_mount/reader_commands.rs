@@ -5,9 +5,9 @@ use std::time::Instant;
 
 use anyhow::{Context, ensure};
 use quorate_aurora::mount_protocol::{MountEvent, ReaderMountCommand};
-use quorate_postgres::shared_files;
-use quorate_volume::{Volume, VolumeLayout, VolumeView};
-use quorate_volume_fs::{FileSharingRules, FileSystem, ReaderFileSystem, SharedFileKind};
+use quorate_postgres::standby_shared_files;
+use quorate_volume::{VolumeLayout, VolumeReadView, WritableVolume};
+use quorate_volume_fs::{FileRedundancyRule, FileSharingRules, FileSystem, ReaderFileSystem};
 use tokio::task::spawn_blocking;
 
 use super::process::report;
@@ -15,30 +15,30 @@ use super::storage::{MountStorage, VIEW_WITHIN};
 
 pub(super) const SHARING: FileSharingRules = FileSharingRules {
     kind_of,
-    version_of: shared_files::page_version,
-    checkpoint_file: shared_files::CONTROL_FILE,
-    checkpoint_bytes: shared_files::CHECKPOINT_BYTES,
+    version_of: standby_shared_files::page_version,
+    checkpoint_file: standby_shared_files::CONTROL_FILE,
+    checkpoint_bytes: standby_shared_files::CHECKPOINT_BYTES,
 };
 
-fn kind_of(path: &str) -> Option<SharedFileKind> {
-    if shared_files::has_versions(path) {
-        Some(SharedFileKind::Versioned)
-    } else if shared_files::is_log(path) {
-        Some(SharedFileKind::Log)
+fn kind_of(path: &str) -> Option<FileRedundancyRule> {
+    if standby_shared_files::has_versions(path) {
+        Some(FileRedundancyRule::Versioned)
+    } else if standby_shared_files::is_log(path) {
+        Some(FileRedundancyRule::Log)
     } else {
-        shared_files::is_replayed(path).then_some(SharedFileKind::Plain)
+        standby_shared_files::is_replayed(path).then_some(FileRedundancyRule::Plain)
     }
 }
 
 fn check_settled(reader: &FileSystem, volume: &FileSystem) -> anyhow::Result<()> {
     let control = |files: &FileSystem| {
         let file = files
-            .find(shared_files::CONTROL_FILE)
+            .find(standby_shared_files::CONTROL_FILE)
             .context("there is no control file")?;
         anyhow::Ok(files.read(file, 0, usize::MAX)?)
     };
     ensure!(
-        shared_files::is_settled(&control(reader)?, &control(volume)?, |path| volume
+        standby_shared_files::is_settled(&control(reader)?, &control(volume)?, |path| volume
             .find(path)
             .is_some()),
         "the volume's last writer has not finished its first checkpoint"
@@ -46,7 +46,7 @@ fn check_settled(reader: &FileSystem, volume: &FileSystem) -> anyhow::Result<()>
     Ok(())
 }
 
-type BlockingStep = fn(&MountStorage, &ReaderFileSystem) -> anyhow::Result<()>;
+type BlockingMountStep = fn(&MountStorage, &ReaderFileSystem) -> anyhow::Result<()>;
 
 impl MountStorage {
     /// Executes one command of a reader's mount, and reports its result. A returned error ends the mount.
@@ -61,7 +61,7 @@ impl MountStorage {
             .follower
             .clone()
             .context("the mount does not follow the volume")?;
-        let blocking = |step: BlockingStep| {
+        let blocking = |step: BlockingMountStep| {
             let storage = self.clone();
             let follower = follower.clone();
             spawn_blocking(move || step(&storage, &follower))
@@ -102,7 +102,8 @@ impl MountStorage {
         let caller = self.caller.clone();
         let own = self.spec.node.clone();
         let view =
-            VolumeView::open_acknowledged(caller, layout, own, rand::random(), VIEW_WITHIN).await?;
+            VolumeReadView::open_acknowledged(caller, layout, own, rand::random(), VIEW_WITHIN)
+                .await?;
         let view = self.adopt_view(view);
         let files = spawn_blocking(|| FileSystem::open_read_only(view)).await??;
         let mut state = self.state();
@@ -120,7 +121,7 @@ impl MountStorage {
         Ok(follower.move_onto(&view, stamp)?)
     }
 
-    fn sealed_volume(&self) -> anyhow::Result<Arc<Volume>> {
+    fn sealed_volume(&self) -> anyhow::Result<Arc<WritableVolume>> {
         self.state().next_view = None;
         self.volume
             .get()
@@ -133,7 +134,7 @@ impl MountStorage {
         check_settled(follower.files(), &volume)?;
         for files in [&volume, follower.files()] {
             let slots = files
-                .find(shared_files::SLOTS_FOLDER)
+                .find(standby_shared_files::SLOTS_FOLDER)
                 .context("the folder of slots is missing")?;
             ensure!(
                 files.entries(slots)?.is_empty(),

@@ -9,10 +9,13 @@ use tokio::task::spawn_blocking;
 use quorate_aurora::mount_protocol::{MountEvent, MountMode, MountSpec};
 use quorate_region::transport::RpcClient;
 use quorate_volume::protocol::{Lsn, VolumeEpoch};
-use quorate_volume::{OpenOptions, PageDevice, PageIoError, Volume, VolumeLayout, VolumeView};
+use quorate_volume::{
+    PageDevice, PageIoError, VolumeLayout, VolumeOpenOptions, VolumeReadView, WritableVolume,
+};
 use quorate_volume_fs::fuse::{MountOptions, MountUser, MountedFileSystem, mount};
 use quorate_volume_fs::{
-    FileSystem, FsError, Ino, Overlay, OverlayWriteSequence, ReaderFileSystem, SetAttributes,
+    AttributeChanges, CopyOnWriteOverlay, FileSystem, FsError, Ino, OverlayWriteSequence,
+    ReaderFileSystem,
 };
 
 use super::process::report;
@@ -27,14 +30,14 @@ const RECENT_VIEW_WITHIN: Duration = Duration::from_secs(1);
 pub(super) struct MountStorage {
     pub(super) spec: MountSpec,
     pub(super) caller: Arc<RpcClient>,
-    pub(super) volume: SetOnce<Arc<Volume>>,
+    pub(super) volume: SetOnce<Arc<WritableVolume>>,
     state: Mutex<MountStorageState>,
 }
 
 #[derive(Default)]
 pub(super) struct MountStorageState {
-    views: Vec<Weak<VolumeView>>,
-    pub(super) overlay: Weak<Overlay>,
+    views: Vec<Weak<VolumeReadView>>,
+    pub(super) overlay: Weak<CopyOnWriteOverlay>,
     mounted: Option<MountedFileSystem>,
     pub(super) follower: Option<Arc<ReaderFileSystem>>,
     /// The newer read-only snapshot (view) of the volume that this reader will switch to. Also the stamp of the reader's last local
@@ -80,14 +83,14 @@ impl MountStorage {
                 let own = self.spec.node.clone();
                 let view = if alone {
                     report(&MountEvent::Opening(SURVEYED.to_owned()));
-                    VolumeView::open_surviving(caller, layout, own, view, VIEW_WITHIN).await?
+                    VolumeReadView::open_surviving(caller, layout, own, view, VIEW_WITHIN).await?
                 } else if follows {
                     self.open_recent_view(view).await?
                 } else {
-                    VolumeView::open(caller, layout, own, view).await?
+                    VolumeReadView::open(caller, layout, own, view).await?
                 };
                 let at = view.at();
-                let overlay = Arc::new(Overlay::new(self.adopt_view(view), &overlay)?);
+                let overlay = Arc::new(CopyOnWriteOverlay::new(self.adopt_view(view), &overlay)?);
                 spawn_blocking(move || storage.mount_overlay(overlay, follows)).await??;
                 Ok(at)
             }
@@ -96,11 +99,11 @@ impl MountStorage {
 
     /// Opens a read-only view of the volume, preferably at the latest checkpoint. Segments learn of a checkpoint only with the
     /// writer's next heartbeat, and the agent may just have waited for one. An older view works too, with more log to replay.
-    async fn open_recent_view(&self, id: u64) -> Result<VolumeView, PageIoError> {
+    async fn open_recent_view(&self, id: u64) -> Result<VolumeReadView, PageIoError> {
         let caller = &self.caller;
         let layout = &self.spec.layout;
         let own = &self.spec.node;
-        match VolumeView::open_acknowledged(
+        match VolumeReadView::open_acknowledged(
             caller.clone(),
             layout.clone(),
             own.clone(),
@@ -112,7 +115,7 @@ impl MountStorage {
             Ok(view) => Ok(view),
             Err(error) => {
                 tracing::info!(%error, "the reader starts on an older view");
-                VolumeView::open(caller.clone(), layout.clone(), own.clone(), id).await
+                VolumeReadView::open(caller.clone(), layout.clone(), own.clone(), id).await
             }
         }
     }
@@ -121,14 +124,14 @@ impl MountStorage {
         &self,
         epoch: VolumeEpoch,
         layout: VolumeLayout,
-    ) -> anyhow::Result<Arc<Volume>> {
-        let options = OpenOptions {
+    ) -> anyhow::Result<Arc<WritableVolume>> {
+        let options = VolumeOpenOptions {
             own: self.spec.node.clone(),
             epoch,
             cache_bytes: self.spec.cache_bytes,
         };
         let mut text = String::new();
-        let opening = Volume::open(self.caller.clone(), layout, &options, |progress| {
+        let opening = WritableVolume::open(self.caller.clone(), layout, &options, |progress| {
             if text != progress {
                 report(&MountEvent::Opening(progress.clone()));
                 text = progress;
@@ -142,7 +145,7 @@ impl MountStorage {
         Ok(volume)
     }
 
-    pub(super) fn adopt_view(&self, view: VolumeView) -> Arc<VolumeView> {
+    pub(super) fn adopt_view(&self, view: VolumeReadView) -> Arc<VolumeReadView> {
         let view = Arc::new(view.reading_ahead(self.spec.cache_bytes).released_on_drop());
         let mut state = self.state();
         state.views.retain(|view| view.strong_count() > 0);
@@ -161,7 +164,7 @@ impl MountStorage {
         self.mount(Arc::new(FileSystem::open(volume)?), false)
     }
 
-    fn mount_overlay(&self, overlay: Arc<Overlay>, follows: bool) -> anyhow::Result<()> {
+    fn mount_overlay(&self, overlay: Arc<CopyOnWriteOverlay>, follows: bool) -> anyhow::Result<()> {
         self.state().overlay = Arc::downgrade(&overlay);
         if !follows {
             return self.mount(Arc::new(FileSystem::open(overlay)?), false);
@@ -221,11 +224,11 @@ impl MountStorage {
 /// Makes the engine's OS account the owner of the volume's root directory, with mode 0700. Once the volume is mounted, only root
 /// could change the owner.
 fn own(files: &FileSystem, (uid, gid): (u32, u32)) -> Result<(), FsError> {
-    let set = SetAttributes {
+    let set = AttributeChanges {
         mode: Some(0o700),
         uid: Some(uid),
         gid: Some(gid),
-        ..SetAttributes::default()
+        ..AttributeChanges::default()
     };
     files.set_attributes(Ino::ROOT, set)?;
     Ok(())

@@ -2,22 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use quorate_backup::{LogFileSeries, cut_missing, decide_restore, end_chain, restorable};
+use quorate_backup::{ArchivedLogRun, cut_missing, decide_restore, end_chain, restorable};
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedBackup, BackupDamage, BackupObjects, CatalogDraft, CatalogError, DamageRemedy, Record,
-    RecoveryHooks, RecoveryPlan, RestoreProgress, StoredRecord, View, is_object_of, key_of,
+    ArchivedBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy, DamageRemedy,
+    Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord, View,
+    is_object_of, key_of,
 };
 use quorate_rds::clusters::backup::bases_of;
 use quorate_rds::clusters::model::{
-    Cluster, ClusterBackup, ClusterRestore, ClusterSnapshot, ClusterStatus, ClusterUpgrades,
-    LostVolumeBackup, MemberDesiredState, ProtectionGroup, RestoreSource, SnapshotImage,
-    VolumeRecord,
+    Cluster, ClusterContinuousBackup, ClusterRestore, ClusterRestoreSource, ClusterSnapshot,
+    ClusterStatus, ClusterUpgradeHistory, LostVolumeBackup, MemberDesiredState, ProtectionGroup,
+    SnapshotArchiveLayout, VolumeRecord,
 };
 use quorate_rds::clusters::transitions;
-use quorate_rds::events::{ResourceOwner, cluster_event};
+use quorate_rds::events::{RegionAccount, cluster_event};
 use quorate_rds::model::{
-    DesiredState, EventCategory, InstanceStatus, MemberState, ParameterApplyState, SnapshotStatus,
+    CopyLifecycleState, DesiredInstanceState, EngineParameterStatus, EventCategory, InstanceStatus,
+    SnapshotStatus,
 };
 use quorate_rds::offerings::is_of_other_format;
 use quorate_rds::recovery::{ANY_AGE_DAYS, FORKED, archived_log};
@@ -28,9 +30,9 @@ use quorate_volume::protocol::WRITE_QUORUM;
 const MEMBERSHIP_GAP: u32 = 16;
 
 /// The hook through which disaster recovery handles Aurora clusters.
-pub struct ClusterDisasterRecovery;
+pub struct ClusterRecoveryHooks;
 
-impl RecoveryHooks for ClusterDisasterRecovery {
+impl RecoveryHooks for ClusterRecoveryHooks {
     fn kind(&self) -> &'static str {
         "cluster"
     }
@@ -40,10 +42,10 @@ impl RecoveryHooks for ClusterDisasterRecovery {
     }
 
     fn backup_tables(&self) -> &'static [&'static str] {
-        &[ClusterSnapshot::TABLE, ClusterBackup::TABLE]
+        &[ClusterSnapshot::TABLE, ClusterContinuousBackup::TABLE]
     }
 
-    fn redact_encrypted(&self, backups: &mut CatalogDraft) -> Result<(), CatalogError> {
+    fn redact_encrypted(&self, backups: &mut CatalogWorkingCopy) -> Result<(), CatalogError> {
         backups.change_all(|snapshot: &mut ClusterSnapshot| {
             if snapshot.settings.storage_encrypted {
                 snapshot.settings.master_verifier = Default::default();
@@ -64,7 +66,7 @@ impl RecoveryHooks for ClusterDisasterRecovery {
                 .is_some())
     }
 
-    fn archived(&self, backups: &CatalogDraft) -> Result<Vec<ArchivedBackup>, CatalogError> {
+    fn archived(&self, backups: &CatalogWorkingCopy) -> Result<Vec<ArchivedBackup>, CatalogError> {
         let snapshots = backups.list::<ClusterSnapshot>()?;
         let row = |stored: &StoredRecord<ClusterSnapshot>| {
             let (image, at) = usable(&stored.record)?;
@@ -77,7 +79,7 @@ impl RecoveryHooks for ClusterDisasterRecovery {
             ))
         };
         let mut rows: Vec<_> = snapshots.iter().filter_map(row).collect();
-        for log in backups.list::<ClusterBackup>()? {
+        for log in backups.list::<ClusterContinuousBackup>()? {
             let all = || {
                 snapshots
                     .iter()
@@ -103,9 +105,9 @@ impl RecoveryHooks for ClusterDisasterRecovery {
 
     fn receive(
         &self,
-        backups: &CatalogDraft,
+        backups: &CatalogWorkingCopy,
         id: &str,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
     ) -> Result<Option<String>, CatalogError> {
         let manual = |snapshot| ClusterSnapshot {
             automated: false,
@@ -115,8 +117,8 @@ impl RecoveryHooks for ClusterDisasterRecovery {
         Ok(snapshot.and_then(|snapshot| catalog.add(&id.replace("rds:", ""), &snapshot)))
     }
 
-    fn fork(&self, catalog: &mut CatalogDraft, now: UnixMillis) -> Result<(), CatalogError> {
-        catalog.change_all(|log: &mut ClusterBackup| {
+    fn fork(&self, catalog: &mut CatalogWorkingCopy, now: UnixMillis) -> Result<(), CatalogError> {
+        catalog.change_all(|log: &mut ClusterContinuousBackup| {
             let _was_open = end_chain(&mut log.chains, FORKED);
             log.archiver = log
                 .archiver
@@ -128,7 +130,7 @@ impl RecoveryHooks for ClusterDisasterRecovery {
 
     fn lose(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         backup: &ArchivedBackup,
         missing: &BTreeSet<String>,
         now: UnixMillis,
@@ -136,7 +138,7 @@ impl RecoveryHooks for ClusterDisasterRecovery {
         if backup.name.is_some() {
             return Ok(Some(key_of::<ClusterSnapshot>(&backup.id)));
         }
-        if let Some(mut log) = catalog.read::<ClusterBackup>(&backup.id)? {
+        if let Some(mut log) = catalog.read::<ClusterContinuousBackup>(&backup.id)? {
             if cut_missing(&mut log.chains, missing) {
                 let why = String::from("its log is missing from the archive");
                 log.archiver = log.archiver.map(|last| last.failed(why, now));
@@ -148,11 +150,11 @@ impl RecoveryHooks for ClusterDisasterRecovery {
 
     fn mend(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         backup: &ArchivedBackup,
         damage: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
-        let owner = ResourceOwner {
+        let owner = RegionAccount {
             region: damage.region.clone(),
             account: damage.account.clone(),
         };
@@ -174,7 +176,10 @@ impl RecoveryHooks for ClusterDisasterRecovery {
             .as_ref()
             .map_or(&backup.id, |it| &it.cluster_resource_id);
         let is_manual = snapshot.as_ref().is_some_and(|it| !it.automated);
-        let Some(mut log) = catalog.read::<ClusterBackup>(id)?.filter(|_| !is_manual) else {
+        let Some(mut log) = catalog
+            .read::<ClusterContinuousBackup>(id)?
+            .filter(|_| !is_manual)
+        else {
             return Ok(DamageRemedy::None);
         };
         // A new chain gets a base of its own.
@@ -190,14 +195,14 @@ impl RecoveryHooks for ClusterDisasterRecovery {
 
     fn restore(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         now: UnixMillis,
-    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
+    ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         catalog.discard_if(|snapshot: &ClusterSnapshot| snapshot.image.is_none())?;
         let mut fates = Vec::new();
         for stored in catalog.list::<Cluster>()? {
             let mut record = unplaced(&stored.record, now);
-            if record.desired != DesiredState::Deleted {
+            if record.desired != DesiredInstanceState::Deleted {
                 fates.push(begin_from_backup(catalog, &stored, &mut record, now)?);
             }
             catalog.apply(transitions::change(&stored, &record));
@@ -207,10 +212,10 @@ impl RecoveryHooks for ClusterDisasterRecovery {
 
     fn survive(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         zone: &ZoneName,
         _: UnixMillis,
-    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
+    ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         catalog.change_all(|volume: &mut VolumeRecord| {
             volume
                 .groups
@@ -219,20 +224,25 @@ impl RecoveryHooks for ClusterDisasterRecovery {
         })?;
         let fate = |StoredRecord { id, record, .. }: StoredRecord<Cluster>| {
             // Lost segments are rebuilt only while the cluster has a running writer.
-            let then = if record.desired == DesiredState::Running && !record.members.is_empty() {
-                "It serves once the other zones are back"
-            } else {
-                "START IT, with an instance, to get the others back"
-            };
+            let then =
+                if record.desired == DesiredInstanceState::Running && !record.members.is_empty() {
+                    "It serves once the other zones are back"
+                } else {
+                    "START IT, with an instance, to get the others back"
+                };
             let source = format!("two of six copies, which may lack the last commits. {then}");
-            RecoveryPlan::new(&id, source)
+            ResourceRecoveryPlan::new(&id, source)
         };
         Ok(catalog.list()?.into_iter().map(fate).collect())
     }
 
-    fn progress(&self, catalog: &CatalogDraft, id: &str) -> Result<RestoreProgress, CatalogError> {
+    fn progress(
+        &self,
+        catalog: &CatalogWorkingCopy,
+        id: &str,
+    ) -> Result<ResourceRestoreStage, CatalogError> {
         let Some(cluster) = catalog.read::<Cluster>(id)? else {
-            return Ok(RestoreProgress::Failed(None));
+            return Ok(ResourceRestoreStage::Failed(None));
         };
         let any_member = |status| {
             cluster
@@ -245,20 +255,20 @@ impl RecoveryHooks for ClusterDisasterRecovery {
             if cluster.status == ClusterStatus::IncompatibleRestore
                 || any_member(InstanceStatus::Failed)
             {
-                RestoreProgress::Failed(cluster.status_detail)
+                ResourceRestoreStage::Failed(cluster.status_detail)
             } else if cluster.restore.is_some() {
-                RestoreProgress::UnderWay
+                ResourceRestoreStage::UnderWay
             } else if cluster.members.values().any(|member| member.node.is_none()) {
-                RestoreProgress::Unplaced(format!(
+                ResourceRestoreStage::Unplaced(format!(
                     "{} {} on /dev/fuse",
                     settings.engine, settings.engine_version
                 ))
             } else if cluster.status == ClusterStatus::Creating
                 || any_member(InstanceStatus::Creating)
             {
-                RestoreProgress::UnderWay
+                ResourceRestoreStage::UnderWay
             } else {
-                RestoreProgress::Back
+                ResourceRestoreStage::Back
             },
         )
     }
@@ -284,7 +294,7 @@ fn keep_zone(group: &mut ProtectionGroup, zone: &ZoneName) {
     group.epoch = (0..MEMBERSHIP_GAP).fold(group.epoch, |epoch, _| epoch.next());
 }
 
-fn usable(snapshot: &ClusterSnapshot) -> Option<(&SnapshotImage, UnixMillis)> {
+fn usable(snapshot: &ClusterSnapshot) -> Option<(&SnapshotArchiveLayout, UnixMillis)> {
     let image = snapshot
         .image
         .as_ref()
@@ -292,7 +302,7 @@ fn usable(snapshot: &ClusterSnapshot) -> Option<(&SnapshotImage, UnixMillis)> {
     Some((image, image.complete_at.unwrap_or(snapshot.created_at)))
 }
 
-fn objects_of(image: &SnapshotImage) -> BackupObjects {
+fn objects_of(image: &SnapshotArchiveLayout) -> BackupObjects {
     BackupObjects {
         names: Vec::new(),
         manifest: Some(image.manifest.clone()),
@@ -317,17 +327,18 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
         inherited_password: None,
         unrepeatable_at: None,
         key_lock: None,
-        upgrades: ClusterUpgrades::default(),
+        upgrades: ClusterUpgradeHistory::default(),
         ..old.clone()
     };
-    if old.desired != DesiredState::Deleted {
-        (cluster.desired, cluster.status) = (DesiredState::Running, ClusterStatus::Creating);
+    if old.desired != DesiredInstanceState::Deleted {
+        (cluster.desired, cluster.status) =
+            (DesiredInstanceState::Running, ClusterStatus::Creating);
     }
     for member in cluster.members.values_mut() {
         member.pause = None;
         (member.node, member.address, member.following, member.order) = (None, None, None, None);
-        (member.state, member.since) = (MemberState::Placed, now);
-        member.parameters_applied = ParameterApplyState::default();
+        (member.state, member.since) = (CopyLifecycleState::Placed, now);
+        member.parameters_applied = EngineParameterStatus::default();
         if member.desired == MemberDesiredState::Running {
             member.status = InstanceStatus::Creating;
         }
@@ -339,13 +350,13 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
 fn latest(
     cluster: &StoredRecord<Cluster>,
     snapshots: &[StoredRecord<ClusterSnapshot>],
-    log: &ClusterBackup,
+    log: &ClusterContinuousBackup,
     now: UnixMillis,
 ) -> Option<(UnixMillis, ClusterRestore)> {
     let of_snapshot = |stored: &StoredRecord<ClusterSnapshot>| {
         let (image, at) = usable(&stored.record)?;
         let restore = ClusterRestore {
-            from: RestoreSource::Snapshot {
+            from: ClusterRestoreSource::Snapshot {
                 id: stored.id.clone(),
                 image: Some(image.clone()),
             },
@@ -368,7 +379,7 @@ fn latest(
             .latest;
         let plan = decide_restore(&log.chains, &bases, ANY_AGE_DAYS, to, now).ok()?;
         let base = snapshots.iter().find(|snapshot| snapshot.id == plan.base)?;
-        let from = RestoreSource::Time {
+        let from = ClusterRestoreSource::Time {
             id: cluster.id.clone(),
             resource_id,
             to,
@@ -396,15 +407,15 @@ fn latest(
 
 /// Sets `record` up to be restored from its latest backup, and separates the lost volume's backups from future ones.
 fn begin_from_backup(
-    catalog: &mut CatalogDraft,
+    catalog: &mut CatalogWorkingCopy,
     old: &StoredRecord<Cluster>,
     record: &mut Cluster,
     now: UnixMillis,
-) -> Result<RecoveryPlan, CatalogError> {
+) -> Result<ResourceRecoveryPlan, CatalogError> {
     let id = &old.record.resource_id;
     let mut snapshots = catalog.list::<ClusterSnapshot>()?;
     snapshots.retain(|snapshot| snapshot.record.cluster_resource_id == *id);
-    let log: ClusterBackup = catalog.read(id)?.unwrap_or_default();
+    let log: ClusterContinuousBackup = catalog.read(id)?.unwrap_or_default();
     let latest = latest(old, &snapshots, &log, now);
     let runs = log.chains.into_iter().flat_map(|chain| chain.runs);
     let earlier = log.former.into_iter().flat_map(|former| former.folders);
@@ -416,40 +427,45 @@ fn begin_from_backup(
     });
     catalog.put(
         id,
-        &ClusterBackup {
+        &ClusterContinuousBackup {
             former,
             going: log.going,
-            ..ClusterBackup::default()
+            ..ClusterContinuousBackup::default()
         },
     );
     for StoredRecord { id, mut record, .. } in snapshots {
         record.image = record
             .image
-            .map(|image| SnapshotImage { lsn: None, ..image });
+            .map(|image| SnapshotArchiveLayout { lsn: None, ..image });
         catalog.put(&id, &record);
     }
     let (as_of, restore) = latest.unzip();
     let restore = restore.or_else(|| old.record.restore.clone());
     let (base, image, runs) = match restore.as_ref().map(|restore| &restore.from) {
-        Some(RestoreSource::Time {
+        Some(ClusterRestoreSource::Time {
             base, image, runs, ..
         }) => (base, image, runs.as_slice()),
-        Some(RestoreSource::Snapshot {
+        Some(ClusterRestoreSource::Snapshot {
             id,
             image: Some(image),
         }) => (id, image, &[][..]),
-        _ => return Ok(RecoveryPlan::new(&old.id, RecoveryPlan::EMPTY)),
+        _ => {
+            return Ok(ResourceRecoveryPlan::new(
+                &old.id,
+                ResourceRecoveryPlan::EMPTY,
+            ));
+        }
     };
-    let mut fate = RecoveryPlan {
+    let mut fate = ResourceRecoveryPlan {
         as_of,
         objects: objects_of(image),
-        ..RecoveryPlan::new(&old.id, format!("snapshot {base}"))
+        ..ResourceRecoveryPlan::new(&old.id, format!("snapshot {base}"))
     };
     if !runs.is_empty() {
         fate.source += " and its log";
         fate.objects
             .names
-            .extend(runs.iter().flat_map(LogFileSeries::names));
+            .extend(runs.iter().flat_map(ArchivedLogRun::names));
     }
     if old.record.replicates.is_some() {
         fate.source += "; it is no replica any more";

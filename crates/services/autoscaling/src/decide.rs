@@ -1,12 +1,12 @@
 //! Decides the capacity that a scalable target should have. Pure.
 
 use quorate_base::UnixMillis;
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 
 use crate::dimension::DimensionKind;
 use crate::model::{
     ActivityStatus, AdjustmentType, PolicyConfiguration, ScalableTarget, ScalingActivity,
-    StepScalingConfig, SuspendedScaling, TargetTrackingConfig,
+    StepScalingConfig, SuspendedScalingKind, TargetTrackingConfig,
 };
 
 /// The consecutive minutes for which a tracked metric must be below its target value before scaling in.
@@ -19,7 +19,7 @@ const UNFULFILLED_MS: u64 = 3_600_000;
 
 /// A scalable resource's current capacity and state, as its service reports them.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct CurrentCapacity {
+pub(crate) struct ObservedCapacityState {
     pub(crate) present: u32,
     /// The part of the capacity that auto scaling must not remove.
     pub(crate) floor: u32,
@@ -93,7 +93,7 @@ pub(crate) fn step(policy: &StepScalingConfig, present: u32, breach: f64) -> Opt
 /// wants to, and in only if all do.
 pub(crate) fn decide_change(
     target: &ScalableTarget,
-    capacity: CurrentCapacity,
+    capacity: ObservedCapacityState,
     wishes: &[(&str, u32)],
     now: UnixMillis,
     minute_s: u64,
@@ -140,9 +140,9 @@ pub(crate) fn decide_change(
         is_within(last, pause_s) && (!grows || last.to > last.from)
     });
     let is_suspended = target.suspended.contains(if grows {
-        &SuspendedScaling::Out
+        &SuspendedScalingKind::Out
     } else {
-        &SuspendedScaling::In
+        &SuspendedScalingKind::In
     });
     let moves = to != present && to.cmp(&present) == wanted.cmp(&present);
     (moves && !waits && !is_suspended).then(|| (to, format!("policy {name} was triggered")))
@@ -151,7 +151,7 @@ pub(crate) fn decide_change(
 /// The next status of an unfinished scaling activity. `Pending` means that this gateway should claim it.
 pub(crate) fn decide_status(
     activity: &ScalingActivity,
-    capacity: CurrentCapacity,
+    capacity: ObservedCapacityState,
     now: UnixMillis,
 ) -> Option<ActivityStatus> {
     let is_there = capacity.present == activity.to;
@@ -185,7 +185,7 @@ pub(crate) fn apply_schedules(target: &mut ScalableTarget, now_s: u64) -> Result
             break;
         };
         schedule.plan_after(due_s)?;
-        if !target.suspended.contains(&SuspendedScaling::Scheduled) {
+        if !target.suspended.contains(&SuspendedScalingKind::Scheduled) {
             let min = schedule.bounds.min_capacity;
             let max = schedule.bounds.max_capacity;
             // If a new minimum or maximum crosses the other bound, that one moves with it.

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde::{Deserialize, Serialize};
 
 /// The service namespaces that Quorate scales itself.
@@ -10,7 +10,7 @@ pub(crate) const NAMESPACES: [&str; 3] = ["dynamodb", "elasticache", "rds"];
 
 /// A capacity that Application Auto Scaling can change: one scalable dimension of one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ScalableCapacity {
+pub(crate) struct ResourceDimension {
     /// `ResourceId`, as in `table/orders/index/by-date`.
     pub(crate) resource: String,
     /// The API's `ScalableDimension`, as in `dynamodb:table:ReadCapacityUnits`.
@@ -30,12 +30,12 @@ pub(crate) enum DimensionKind {
 /// A predefined scaling metric: its type, its name in CloudWatch, and the value of its `Role` dimension.
 type PredefinedMetric = (&'static str, &'static str, Option<&'static str>);
 
-impl ScalableCapacity {
+impl ResourceDimension {
     pub(crate) fn new(
         namespace: &str,
         resource: &str,
         dimension: &str,
-    ) -> Result<ScalableCapacity, ApiCallError> {
+    ) -> Result<ResourceDimension, ApiCallError> {
         let parts: Vec<&str> = resource.split(['/', ':']).collect();
         let kind = match (dimension, &parts[..]) {
             ("dynamodb:table:ReadCapacityUnits", ["table", _])
@@ -56,7 +56,7 @@ impl ScalableCapacity {
             _ => None,
         };
         let is_well_formed = !parts.contains(&"") && resource.contains(':') == (namespace == "rds");
-        let scalable = kind.map(|kind| ScalableCapacity {
+        let scalable = kind.map(|kind| ResourceDimension {
             resource: resource.to_owned(),
             dimension: dimension.to_owned(),
             kind,
@@ -75,14 +75,14 @@ impl ScalableCapacity {
         table: &str,
         index: Option<&str>,
         side: &str,
-    ) -> Result<ScalableCapacity, ApiCallError> {
+    ) -> Result<ResourceDimension, ApiCallError> {
         match index {
-            None => ScalableCapacity::new(
+            None => ResourceDimension::new(
                 "dynamodb",
                 &format!("table/{table}"),
                 &format!("dynamodb:table:{side}CapacityUnits"),
             ),
-            Some(index) => ScalableCapacity::new(
+            Some(index) => ResourceDimension::new(
                 "dynamodb",
                 &format!("table/{table}/index/{index}"),
                 &format!("dynamodb:index:{side}CapacityUnits"),

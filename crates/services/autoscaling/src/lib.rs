@@ -9,10 +9,10 @@ mod model;
 
 mod policy_metrics;
 mod region;
-mod resources;
+mod resource_capacity;
 mod scaler;
 mod schedule;
 
-pub use api::{AutoScalingService, WithReplicaScaling};
+pub use api::{AutoScalingService, DynamoDbWithReplicaScaling};
 pub use model::scales_writes;
-pub use region::ScalingRegion;
+pub use region::AutoScalingRegionContext;

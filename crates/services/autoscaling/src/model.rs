@@ -5,24 +5,24 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Record, View, key_of};
 
-use crate::dimension::ScalableCapacity;
+use crate::dimension::ResourceDimension;
 use crate::schedule::next_s;
 
 const ACTIVITIES_MAX: usize = 30;
 /// The id prefix of Quorate's own scalable targets, which tells their ARNs from those of an external auto scaling endpoint.
 pub(crate) const ID_PREFIX: &str = "0d26db";
 
-/// A scalable target. Id in the catalog: [`ScalableCapacity::id`].
+/// A scalable target. Id in the catalog: [`ResourceDimension::id`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ScalableTarget {
-    pub(crate) of: ScalableCapacity,
+    pub(crate) of: ResourceDimension,
     /// The unique part of the scalable target's ARNs.
     pub(crate) id: String,
     pub(crate) created_at: UnixMillis,
@@ -31,7 +31,7 @@ pub(crate) struct ScalableTarget {
     /// Whether the minimum or maximum has changed, and the capacity has yet to be brought within them.
     pub(crate) has_new_bounds: bool,
     /// The fields of `SuspendedState` that are true.
-    pub(crate) suspended: BTreeSet<SuspendedScaling>,
+    pub(crate) suspended: BTreeSet<SuspendedScalingKind>,
     pub(crate) tags: BTreeMap<String, String>,
     pub(crate) policies: BTreeMap<String, ScalingPolicy>,
     pub(crate) schedules: BTreeMap<String, ScheduledAction>,
@@ -47,7 +47,7 @@ impl Record for ScalableTarget {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum SuspendedScaling {
+pub(crate) enum SuspendedScalingKind {
     #[serde(rename = "DynamicScalingInSuspended")]
     In,
     #[serde(rename = "DynamicScalingOutSuspended")]
@@ -157,7 +157,7 @@ pub(crate) enum ActivityStatus {
 }
 
 impl ScalableTarget {
-    pub(crate) fn new(of: ScalableCapacity, min: u32, max: u32) -> ScalableTarget {
+    pub(crate) fn new(of: ResourceDimension, min: u32, max: u32) -> ScalableTarget {
         ScalableTarget {
             of,
             id: format!("{ID_PREFIX}{:030x}", rand::random::<u128>() >> 8),
@@ -243,7 +243,7 @@ impl ScheduledAction {
 /// Whether the write throughput of a table, or of one of its indexes, is a scalable target.
 #[must_use]
 pub fn scales_writes(view: &View, table: &str, index: Option<&str>) -> bool {
-    ScalableCapacity::of_table(table, index, "Write")
+    ResourceDimension::of_table(table, index, "Write")
         .is_ok_and(|of| view.entry(&key_of::<ScalableTarget>(&of.id())).is_some())
 }
 
@@ -314,7 +314,7 @@ mod tests {
         ];
         for (dimension, resource, id, kind) in cases {
             let (namespace, _) = dimension.split_once(':').unwrap();
-            let of = ScalableCapacity::new(namespace, resource, dimension).unwrap();
+            let of = ResourceDimension::new(namespace, resource, dimension).unwrap();
             assert_eq!(of.id(), format!("{dimension}/{id}"));
             assert_eq!(json!(of.kind), kind);
         }

@@ -1,19 +1,19 @@
 //! The capacities that a scalable target's policies request, according to CloudWatch's metrics and alarms.
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde_json::{Value, json};
 
 use quorate_wire::client::at;
 
 use crate::decide::{LOW_MINUTES, step, track};
-use crate::dimension::{DimensionKind, ScalableCapacity};
+use crate::dimension::{DimensionKind, ResourceDimension};
 use crate::model::{
     MetricAggregation, PolicyConfiguration, ScalableTarget, StepScalingConfig, TargetTrackingConfig,
 };
-use crate::region::ScalingRegion;
+use crate::region::AutoScalingRegionContext;
 
 pub(crate) async fn wishes<'t>(
-    region: &ScalingRegion,
+    region: &AutoScalingRegionContext,
     target: &'t ScalableTarget,
     present: u32,
 ) -> Result<Vec<(&'t str, u32)>, ApiCallError> {
@@ -37,7 +37,7 @@ pub(crate) async fn wishes<'t>(
 
 /// The last values of a tracking policy's metric, newest first.
 pub(crate) async fn minutes(
-    region: &ScalingRegion,
+    region: &AutoScalingRegionContext,
     target: &ScalableTarget,
     policy: &TargetTrackingConfig,
     present: u32,
@@ -65,7 +65,7 @@ pub(crate) async fn minutes(
     Ok(values)
 }
 
-fn predefined(of: &ScalableCapacity, kind: &Value) -> Result<Value, ApiCallError> {
+fn predefined(of: &ResourceDimension, kind: &Value) -> Result<Value, ApiCallError> {
     let offered = of.kind.predefined();
     let (_, name, role) = offered.iter().find(|metric| *kind == metric.0).ok_or_else(|| {
         let names = Vec::from_iter(offered.iter().map(|metric| metric.0)).join(", ");
@@ -104,7 +104,7 @@ fn predefined(of: &ScalableCapacity, kind: &Value) -> Result<Value, ApiCallError
 }
 
 async fn by_alarms(
-    region: &ScalingRegion,
+    region: &AutoScalingRegionContext,
     arn: &str,
     policy: &StepScalingConfig,
     present: u32,
@@ -154,7 +154,7 @@ async fn by_alarms(
 /// A metric's values for the last periods, newest first. Alarms and policies specify a metric the same way: by its name, or by
 /// `Metrics`.
 async fn last_values(
-    region: &ScalingRegion,
+    region: &AutoScalingRegionContext,
     metric: &Value,
     period_s: u64,
     count: u64,

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use quorate_base::{AccountId, RegionName};
 use quorate_control::Catalog;
 use quorate_wire::client::InProcessClient;
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use quorate_wire::service::AwsService;
 
 use crate::model::ScalableTarget;
 
 /// The parts of one region that the service needs.
-pub struct ScalingRegion {
+pub struct AutoScalingRegionContext {
     /// The region's name.
     pub name: RegionName,
     /// The AWS account that owns the region's resources.
@@ -26,11 +26,11 @@ pub struct ScalingRegion {
     pub metrics_delay_s: u64,
 }
 
-impl ScalingRegion {
+impl AutoScalingRegionContext {
     pub(crate) fn among<'a>(
-        regions: &'a [ScalingRegion],
+        regions: &'a [AutoScalingRegionContext],
         name: &str,
-    ) -> Result<&'a ScalingRegion, ApiCallError> {
+    ) -> Result<&'a AutoScalingRegionContext, ApiCallError> {
         let found = regions.iter().find(|region| region.name.as_str() == name);
         found.ok_or_else(|| {
             ApiCallError::Invalid(format!("This gateway does not serve the region {name}."))

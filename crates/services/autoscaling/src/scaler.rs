@@ -8,22 +8,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 
 use quorate_base::UnixMillis;
-use quorate_control::{MaybeConflict, StoredRecord, Txn};
+use quorate_control::{ConflictAwareError, StoredRecord, Txn};
 
 use crate::decide::{apply_schedules, decide_change, decide_status};
 use crate::model::{ActivityStatus, ScalableTarget};
 use crate::policy_metrics::wishes;
-use crate::region::ScalingRegion;
-use crate::resources::{ScaledResource, describe};
+use crate::region::AutoScalingRegionContext;
+use crate::resource_capacity::{ScaledResource, describe};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const AT_ONCE_MAX: usize = 8;
 
 /// Runs auto scaling for the region at index `own`, until the future is dropped.
-pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
+pub(crate) async fn scale(regions: Arc<[AutoScalingRegionContext]>, own: usize) {
     let region = &regions[own];
     let mut minute_s = 0;
     loop {
@@ -59,8 +59,8 @@ pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
 }
 
 async fn inspect_each(
-    regions: &[ScalingRegion],
-    region: &ScalingRegion,
+    regions: &[AutoScalingRegionContext],
+    region: &AutoScalingRegionContext,
     targets: Vec<StoredRecord<ScalableTarget>>,
 ) {
     for stored in targets {
@@ -74,8 +74,8 @@ async fn inspect_each(
 }
 
 async fn poll(
-    regions: &[ScalingRegion],
-    region: &ScalingRegion,
+    regions: &[AutoScalingRegionContext],
+    region: &AutoScalingRegionContext,
     stored: &StoredRecord<ScalableTarget>,
 ) -> Result<(), ApiCallError> {
     let mut target = stored.record.clone();
@@ -111,7 +111,7 @@ async fn poll(
 
 /// Finishes or begins a scaling activity of a scalable target. Returns true if this gateway must execute the capacity change.
 async fn advance(
-    region: &ScalingRegion,
+    region: &AutoScalingRegionContext,
     target: &mut ScalableTarget,
     resource: &ScaledResource,
 ) -> Result<bool, ApiCallError> {
@@ -155,7 +155,7 @@ async fn advance(
 }
 
 async fn carry_out(
-    region: &ScalingRegion,
+    region: &AutoScalingRegionContext,
     target: &ScalableTarget,
     resource: ScaledResource,
 ) -> Result<(), ApiCallError> {
@@ -198,8 +198,8 @@ async fn carry_out(
 
 /// Copies this scalable target's bounds and policy to a global table's new replica, if the gateway serves that replica's region.
 async fn copy_to_replicas(
-    regions: &[ScalingRegion],
-    own: &ScalingRegion,
+    regions: &[AutoScalingRegionContext],
+    own: &AutoScalingRegionContext,
     target: &mut ScalableTarget,
     replicas: &[String],
 ) -> Result<(), ApiCallError> {

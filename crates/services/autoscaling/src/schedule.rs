@@ -3,7 +3,7 @@
 use croner::parser::CronParser;
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 
 /// The first time after `after_s`, if there is one. A rate counts from `start_s`, which is its first time.
 pub(crate) fn next_s(

@@ -2,24 +2,26 @@
 //! transforms.
 
 use http::{Request, Uri};
-use quorate_sdk::Client;
+use quorate_sdk::RegionApiClient;
+use quorate_templates::json_values::{children_mut, fields, items, merge, take, text};
 use quorate_templates::transforms::{
     evaluate_early, has_untranslated, translate_simple_tables, unroll_loops,
 };
-use quorate_templates::value::{children_mut, fields, items, merge, take, text};
-use quorate_templates::{ExpressionInputs, TEMPLATE_BYTES_MAX, Template, bind_parameters, parse};
+use quorate_templates::{
+    ExpressionInputs, TEMPLATE_BYTES_MAX, ValidatedTemplate, bind_parameters, parse,
+};
 use serde_json::Value;
 
 use crate::dynamic_references::ssm_value;
 use crate::error::{Result, StackError, failed};
 use crate::model::{Stack, StackDefinition};
-use crate::region::StackRegion;
+use crate::region::CloudFormationRegion;
 use crate::sam;
 
 const INCLUDES_MAX: usize = 100;
 
 /// Reads an object from the forwarded S3. The URL only names bucket and key: its host is never called.
-pub(crate) async fn fetch(client: &Client, url: &str) -> Result<String> {
+pub(crate) async fn fetch(client: &RegionApiClient, url: &str) -> Result<String> {
     let uri: Uri = url
         .parse()
         .map_err(|_| failed(format!("{url} is not a URL of S3.")))?;
@@ -59,13 +61,13 @@ pub(crate) async fn fetch(client: &Client, url: &str) -> Result<String> {
 
 /// Completes a stack's definition, which so far has only its template body, given parameters and tags.
 pub(crate) async fn prepare(
-    region: &StackRegion,
-    client: &Client,
+    region: &CloudFormationRegion,
+    client: &RegionApiClient,
     stack: &Stack,
     mut definition: StackDefinition,
 ) -> Result<StackDefinition> {
     let document = parse(&definition.body)?;
-    Template::check_form(&document)?;
+    ValidatedTemplate::check_form(&document)?;
     definition.parameters = bind_parameters(&document, definition.parameters)?;
     for (name, _) in fields(&document["Parameters"])
         .filter(|(_, declared)| text(&declared["Type"]).starts_with("AWS::SSM::Parameter::Value"))
@@ -102,7 +104,10 @@ pub(crate) async fn prepare(
     Ok(definition)
 }
 
-async fn translate_sam(region: &StackRegion, definition: &mut StackDefinition) -> Result<()> {
+async fn translate_sam(
+    region: &CloudFormationRegion,
+    definition: &mut StackDefinition,
+) -> Result<()> {
     if has_untranslated(&definition.document) {
         match sam::translate(region, definition).await? {
             Some(translated) => definition.document = translated,
@@ -119,7 +124,7 @@ async fn translate_sam(region: &StackRegion, definition: &mut StackDefinition) -
 }
 
 async fn with_includes(
-    client: &Client,
+    client: &RegionApiClient,
     document: &Value,
     environment: &ExpressionInputs,
 ) -> Result<Value> {
@@ -149,6 +154,6 @@ async fn with_includes(
         }
         waiting.extend(children_mut(value));
     }
-    Template::check_form(&whole)?;
+    ValidatedTemplate::check_form(&whole)?;
     Ok(whole)
 }

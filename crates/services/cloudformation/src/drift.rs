@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use futures_util::{StreamExt, stream};
 use quorate_base::UnixMillis;
 use quorate_control::{Record, Txn};
-use quorate_sdk::Client;
-use quorate_templates::types::{DriftComparison, ResourceType};
-use quorate_templates::value::{fields, set, take};
+use quorate_sdk::RegionApiClient;
+use quorate_templates::json_values::{fields, set, take};
+use quorate_templates::types::{DriftComparison, ResourceTypeDefinition};
 use serde::{Deserialize, Serialize};
 
 use crate::dynamic_references::has_secret_reference;
@@ -29,7 +29,7 @@ pub(crate) struct ResourceDrift {
 
 /// One check of a whole stack. Id in the catalog: its stack's id, a slash and a UUID.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct DriftDetection {
+pub(crate) struct DriftDetectionRecord {
     pub(crate) at: UnixMillis,
     pub(crate) drifted: usize,
     /// Why resources could not be read, by their logical ids.
@@ -41,7 +41,7 @@ impl Record for ResourceDrift {
     const VERSION: u32 = 1;
 }
 
-impl Record for DriftDetection {
+impl Record for DriftDetectionRecord {
     const TABLE: &'static str = "cloudformation/drift-detection";
     const VERSION: u32 = 1;
 }
@@ -61,12 +61,13 @@ impl ResourceDrift {
 
     /// Checks one resource. None if its type cannot be read, or the stack has not created it.
     pub(crate) async fn of(
-        client: &Client,
+        client: &RegionApiClient,
         resource: &StackResource,
     ) -> Result<Option<ResourceDrift>> {
-        let own = ResourceType::named(&resource.deployed.kind);
-        let is_readable =
-            |own: &&ResourceType| own.reading(&resource.identity, &resource.wanted).is_some();
+        let own = ResourceTypeDefinition::named(&resource.deployed.kind);
+        let is_readable = |own: &&ResourceTypeDefinition| {
+            own.reading(&resource.identity, &resource.wanted).is_some()
+        };
         let Some(own) = own.filter(|own| is_readable(own) && !resource.applied.is_null()) else {
             return Ok(None);
         };
@@ -102,18 +103,18 @@ impl ResourceDrift {
     }
 }
 
-impl DriftDetection {
+impl DriftDetectionRecord {
     /// Checks resources of a stack, and returns the transaction that stores the result of each.
     pub(crate) async fn run(
-        client: &Client,
+        client: &RegionApiClient,
         stack: &Stack,
         resources: Vec<StackResource>,
-    ) -> Result<(DriftDetection, Txn)> {
+    ) -> Result<(DriftDetectionRecord, Txn)> {
         let check = |resource: StackResource| async move {
             (ResourceDrift::of(client, &resource).await, resource)
         };
         let mut outcomes = stream::iter(resources).map(check).buffered(READS_AT_ONCE);
-        let mut detection = DriftDetection {
+        let mut detection = DriftDetectionRecord {
             at: UnixMillis::now(),
             drifted: 0,
             failures: BTreeMap::new(),

@@ -1,8 +1,8 @@
 //! Dynamic references and generated secrets. Those in passwords are resolved just before each API call, so no catalog record holds
 //! their values.
 
-use quorate_sdk::Client;
-use quorate_templates::value::{children_mut, is_true, text};
+use quorate_sdk::RegionApiClient;
+use quorate_templates::json_values::{children_mut, is_true, text};
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Map, Value, json};
 
@@ -21,7 +21,7 @@ pub(crate) fn has_secret_reference(value: &Value) -> bool {
 }
 
 /// The value with each `{{resolve:…}}` replaced.
-pub(crate) async fn resolve(client: &Client, value: &Value) -> Result<Value> {
+pub(crate) async fn resolve(client: &RegionApiClient, value: &Value) -> Result<Value> {
     if value.to_string().matches("{{resolve:").count() > REFERENCES_MAX {
         return Err(failed(format!(
             "A resource has at most {REFERENCES_MAX} dynamic references."
@@ -56,7 +56,11 @@ pub(crate) async fn resolve(client: &Client, value: &Value) -> Result<Value> {
     Ok(resolved)
 }
 
-pub(crate) async fn ssm_value(client: &Client, name: &str, decrypts: bool) -> Result<String> {
+pub(crate) async fn ssm_value(
+    client: &RegionApiClient,
+    name: &str,
+    decrypts: bool,
+) -> Result<String> {
     Ok(text(
         &client
             .call(
@@ -69,7 +73,7 @@ pub(crate) async fn ssm_value(client: &Client, name: &str, decrypts: bool) -> Re
 }
 
 /// Resolves a reference of the form `SECRET:SecretString:KEY:STAGE:VERSION`. All parts but the first may be empty.
-async fn secret_value(client: &Client, reference: &str) -> Result<String> {
+async fn secret_value(client: &RegionApiClient, reference: &str) -> Result<String> {
     let mut parts = reference.split(':');
     let id = Vec::from_iter(
         parts

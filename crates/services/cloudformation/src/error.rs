@@ -3,7 +3,7 @@
 use quorate_control::CatalogError;
 use quorate_sdk::ApiError;
 use quorate_templates::TemplateError;
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 
 pub(crate) type Result<T, E = StackError> = std::result::Result<T, E>;
 

@@ -14,4 +14,4 @@ mod run;
 mod sam;
 
 pub use api::CloudFormationService;
-pub use region::StackRegion;
+pub use region::CloudFormationRegion;

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Record, StoredRecord, Txn, View};
-use quorate_sdk::CallerIdentity;
-use quorate_templates::types::{DeploymentStep, ResourceIdentity, SettingValues};
-use quorate_templates::{DeployedResource, REF, ResourceAttributes, ResourceChange, StackOutput};
+use quorate_sdk::DelegatedIdentity;
+use quorate_templates::types::{DeploymentStep, SettingValues, StackResourceIdentifiers};
+use quorate_templates::{
+    DeployedResource, REF, ResourceAttributeValues, ResourceChange, StackOutput,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -104,7 +106,7 @@ pub(crate) enum OnFailure {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct StackOperation {
     pub(crate) id: String,
-    pub(crate) actor: CallerIdentity,
+    pub(crate) actor: DelegatedIdentity,
     pub(crate) token: Option<String>,
     pub(crate) change_set: Option<String>,
     pub(crate) on_failure: OnFailure,
@@ -257,7 +259,7 @@ pub(crate) struct StackResource {
     pub(crate) id: String,
     pub(crate) logical_id: String,
     pub(crate) deployed: DeployedResource,
-    pub(crate) identity: ResourceIdentity,
+    pub(crate) identity: StackResourceIdentifiers,
     pub(crate) status: StackStatus,
     pub(crate) reason: Option<String>,
     pub(crate) changed_at: UnixMillis,
@@ -280,7 +282,7 @@ pub(crate) struct StackResource {
     pub(crate) references: DynamicReferenceValues,
     /// The resource's state before the stack's unfinished update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) undo: Option<RollbackState>,
+    pub(crate) undo: Option<ResourceRollbackData>,
     /// The settings that a rollback could not put back, with the values that they have kept.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) kept: SettingValues,
@@ -301,12 +303,12 @@ pub(crate) struct DynamicReferenceValues {
 
 /// The state that a resource's rollback needs beyond the former template.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct RollbackState {
+pub(crate) struct ResourceRollbackData {
     /// The live values of the settings that the update has changed.
     pub(crate) settings: SettingValues,
     pub(crate) references: DynamicReferenceValues,
     /// A forwarded resource's attributes before an update that has not renamed it.
-    pub(crate) attributes: ResourceAttributes,
+    pub(crate) attributes: ResourceAttributeValues,
 }
 
 impl StackResource {

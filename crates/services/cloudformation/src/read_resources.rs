@@ -1,10 +1,11 @@
 //! Reads a stack's resources through their services' APIs.
 
-use quorate_sdk::Client;
+use quorate_sdk::RegionApiClient;
+use quorate_templates::json_values::take;
 use quorate_templates::types::{
-    LiveResource, ResourceApiRequest, ResourceIdentity, ResourceType, coerce,
+    LiveResourceDescription, ResourceApiRequest, ResourceTypeDefinition, StackResourceIdentifiers,
+    coerce,
 };
-use quorate_templates::value::take;
 use quorate_wire::client::at;
 use serde_json::Value;
 
@@ -14,9 +15,9 @@ use crate::model::StackResource;
 
 /// The client and the input with which a request is sent.
 pub(crate) async fn prepare_call(
-    client: &Client,
+    client: &RegionApiClient,
     request: &ResourceApiRequest,
-) -> Result<(Client, Value)> {
+) -> Result<(RegionApiClient, Value)> {
     let mut client = client.clone();
     let mut input = resolve(&client, &request.input).await?;
     if input["SecretString"].is_object() {
@@ -35,7 +36,7 @@ pub(crate) async fn prepare_call(
     Ok((client, coerce(&request.api, "", &input)))
 }
 
-async fn read(client: &Client, request: &ResourceApiRequest) -> Result<Option<Value>> {
+async fn read(client: &RegionApiClient, request: &ResourceApiRequest) -> Result<Option<Value>> {
     let (client, input) = prepare_call(client, request).await?;
     match client.call(&request.api, &request.operation, &input).await {
         Err(error) if error.is_not_found() => Ok(None),
@@ -45,9 +46,9 @@ async fn read(client: &Client, request: &ResourceApiRequest) -> Result<Option<Va
 
 /// Describes a resource. None if it does not exist, or its type has no call that reads it.
 pub(crate) async fn describe(
-    client: &Client,
-    own: &ResourceType,
-    identity: &ResourceIdentity,
+    client: &RegionApiClient,
+    own: &ResourceTypeDefinition,
+    identity: &StackResourceIdentifiers,
     settings: &Value,
 ) -> Result<Option<Value>> {
     let Some(request) = own.reading(identity, settings) else {
@@ -62,13 +63,14 @@ pub(crate) async fn describe(
 
 /// Reads a resource's inherent properties, if the properties `new` may state one of them.
 pub(crate) async fn read_inherent(
-    client: &Client,
+    client: &RegionApiClient,
     resource: &StackResource,
     new: &Value,
 ) -> Result<Value> {
-    let gains =
-        |own: &&ResourceType| own.gains_replacing_property(&resource.deployed.properties, new);
-    let Some(own) = ResourceType::named(&resource.deployed.kind).filter(gains) else {
+    let gains = |own: &&ResourceTypeDefinition| {
+        own.gains_replacing_property(&resource.deployed.properties, new)
+    };
+    let Some(own) = ResourceTypeDefinition::named(&resource.deployed.kind).filter(gains) else {
         return Ok(Value::Null);
     };
     let found = describe(client, own, &resource.identity, &resource.wanted).await?;
@@ -80,15 +82,15 @@ pub(crate) async fn read_inherent(
 
 /// Reads all that a service shows of a resource. None if it does not exist.
 pub(crate) async fn read_live(
-    client: &Client,
-    own: &ResourceType,
+    client: &RegionApiClient,
+    own: &ResourceTypeDefinition,
     resource: &StackResource,
-) -> Result<Option<LiveResource>> {
+) -> Result<Option<LiveResourceDescription>> {
     let Some(description) = describe(client, own, &resource.identity, &resource.wanted).await?
     else {
         return Ok(None);
     };
-    let mut live = LiveResource::described(description);
+    let mut live = LiveResourceDescription::described(description);
     for (setting, request) in own.further_readings(&resource.identity, &resource.wanted) {
         live.answers.extend(
             read(client, &request)

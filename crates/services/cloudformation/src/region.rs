@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, StoredRecord, Txn, View};
-use quorate_sdk::{Client, new_uuid};
-use quorate_templates::types::{ResourceIdentity, ResourceType};
-use quorate_templates::{ExpressionInputs, StackOutput, Template};
+use quorate_sdk::{RegionApiClient, new_uuid};
+use quorate_templates::types::{ResourceTypeDefinition, StackResourceIdentifiers};
+use quorate_templates::{ExpressionInputs, StackOutput, ValidatedTemplate};
 
 use crate::error::{Result, failed};
 use crate::model::{Stack, StackDefinition, StackNameClaim, StackResource, StackStatus};
@@ -16,18 +16,18 @@ use crate::model::{Stack, StackDefinition, StackNameClaim, StackResource, StackS
 const STACKS_MAX: usize = 2_000;
 
 /// The service's handle on one region.
-pub struct StackRegion {
+pub struct CloudFormationRegion {
     /// The region's catalog.
     pub catalog: Catalog,
     /// The client with which CloudFormation calls the region's AWS APIs.
-    pub client: Client,
+    pub client: RegionApiClient,
     /// Whether stacks skip other services' resources that cannot be created: the setting `skip_other_types`.
     pub skips_other_types: bool,
     /// The Python interpreters that may have AWS's SAM translator installed, the best first.
     pub pythons: Vec<PathBuf>,
 }
 
-impl StackRegion {
+impl CloudFormationRegion {
     pub(crate) fn view(&self) -> &View {
         self.catalog.view()
     }
@@ -131,15 +131,15 @@ impl StackRegion {
     /// Refuses to import a resource that a stack has under a record other than `own_record`.
     pub(crate) fn require_unowned(
         &self,
-        own: &ResourceType,
-        identity: &ResourceIdentity,
+        own: &ResourceTypeDefinition,
+        identity: &StackResourceIdentifiers,
         own_record: &str,
     ) -> Result<()> {
         let owner = self.view().find(|other: &StackResource| {
             let names = [other.identity.name.as_str(), other.physical_id()];
             other.id != own_record
                 && (!other.applied.is_null() || other.sent.is_some())
-                && ResourceType::named(&other.deployed.kind)
+                && ResourceTypeDefinition::named(&other.deployed.kind)
                     .is_some_and(|it| (&it.api, &it.at) == (&own.api, &own.at))
                 && (names.contains(&identity.name.as_str())
                     || other.identity.arn.as_ref() == Some(&identity.name))
@@ -196,8 +196,8 @@ impl StackRegion {
         &self,
         stack: &Stack,
         definition: &'d StackDefinition,
-    ) -> Result<Template<'d>> {
-        Ok(Template::new(
+    ) -> Result<ValidatedTemplate<'d>> {
+        Ok(ValidatedTemplate::new(
             &definition.document,
             self.environment(stack, definition)?,
         )?)

@@ -5,14 +5,14 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use quorate_templates::value::fields;
+use quorate_templates::json_values::fields;
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt;
 use tokio::sync::Semaphore;
 
 use crate::error::{Result, failed};
 use crate::model::StackDefinition;
-use crate::region::StackRegion;
+use crate::region::CloudFormationRegion;
 
 const NOT_INSTALLED: i32 = 3;
 /// The SAM translator's timeout, which is shorter than the gateway's request timeout.
@@ -21,7 +21,7 @@ static RUNNING: Semaphore = Semaphore::const_new(2);
 
 /// Runs the SAM transform. None if the translator is not installed.
 pub(crate) async fn translate(
-    region: &StackRegion,
+    region: &CloudFormationRegion,
     definition: &StackDefinition,
 ) -> Result<Option<Value>> {
     // Refuse applications given by ApplicationId: the translator would call AWS to fetch them.

@@ -7,11 +7,12 @@ use serde_json::{Value, json};
 
 use quorate_base::{AccountId, RegionName, UnixMillis};
 use quorate_policy::{
-    AllowRequirement, CallerPermissions, GlobalConditionContext, Principal, RequiredPermission,
+    CallerPermissions, ExplicitAllowRequirement, GlobalConditionContext, Principal,
+    RequiredPermission,
 };
-use quorate_wire::access::{ApiOperation, AuditCategory};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::call_permissions::{AuditCategory, AuditedOperation};
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::AuthenticatedApiCall;
 
 use crate::parameters;
 
@@ -46,21 +47,21 @@ impl AuditEventClass {
 
 /// An audit record under construction. Every string from a client is truncated.
 #[derive(Debug, Clone)]
-pub struct AuditEvent {
+pub struct AuditEventBuilder {
     /// The record's class, which decides the space quota that it counts against.
     pub class: AuditEventClass,
     pub(crate) body: Value,
 }
 
-impl AuditEvent {
+impl AuditEventBuilder {
     /// Begins the audit record of a call to the service with this signing name.
     #[must_use]
     pub fn new(
         service: &str,
-        operation: &ApiOperation,
+        operation: &AuditedOperation,
         call: &GlobalConditionContext<'_>,
         request_id: &str,
-    ) -> AuditEvent {
+    ) -> AuditEventBuilder {
         let is_data = matches!(
             operation.effect,
             AuditCategory::DataRead | AuditCategory::DataChange
@@ -84,7 +85,7 @@ impl AuditEvent {
             "requestParameters": null,
             "responseElements": null,
         });
-        AuditEvent {
+        AuditEventBuilder {
             // New sessions and reads of secrets get the high-volume class of audit records, because any access key can make them
             // without limit.
             class: if is_data
@@ -106,16 +107,16 @@ impl AuditEvent {
         operation: &str,
         region: &RegionName,
         account: &AccountId,
-    ) -> AuditEvent {
+    ) -> AuditEventBuilder {
         let call = GlobalConditionContext {
             now_s: UnixMillis::now().seconds(),
             region: region.as_str(),
             user_agent: Some("quorate"),
             ..GlobalConditionContext::default()
         };
-        AuditEvent::new(
+        AuditEventBuilder::new(
             service,
-            &ApiOperation::new(operation, AuditCategory::Change),
+            &AuditedOperation::new(operation, AuditCategory::Change),
             &call,
             "",
         )
@@ -124,7 +125,11 @@ impl AuditEvent {
 
     /// Sets the audit record's caller. `permissions` is none if the signature was invalid.
     #[must_use]
-    pub fn by(mut self, access_key: &str, permissions: Option<&CallerPermissions>) -> AuditEvent {
+    pub fn by(
+        mut self,
+        access_key: &str,
+        permissions: Option<&CallerPermissions>,
+    ) -> AuditEventBuilder {
         if let Some(permissions) = permissions {
             let mut who = match &permissions.principal {
                 Principal::Root => json!({ "type": "Root" }),
@@ -162,11 +167,11 @@ impl AuditEvent {
 
     /// Adds the ARNs of the resources in the call's required permissions to the audit record.
     #[must_use]
-    pub fn on(mut self, needs: &[RequiredPermission]) -> AuditEvent {
+    pub fn on(mut self, needs: &[RequiredPermission]) -> AuditEventBuilder {
         let mut seen = BTreeSet::new();
         let arns = needs
             .iter()
-            .filter(|need| need.demand != AllowRequirement::NoDenyIfStrict)
+            .filter(|need| need.demand != ExplicitAllowRequirement::NoDenyIfStrict)
             .map(|need| &need.resource)
             .filter(|arn| *arn != "*" && seen.insert(*arn));
         self.body["resources"] = arns
@@ -178,7 +183,11 @@ impl AuditEvent {
 
     /// Adds the parameters of a management call, without secrets.
     #[must_use]
-    pub fn with_parameters(mut self, call: &VerifiedCall, operation: &ApiOperation) -> AuditEvent {
+    pub fn with_parameters(
+        mut self,
+        call: &AuthenticatedApiCall,
+        operation: &AuditedOperation,
+    ) -> AuditEventBuilder {
         if self.body["managementEvent"] == true {
             self.body["requestParameters"] = parameters::audited(call, operation.audited);
         }
@@ -192,7 +201,7 @@ impl AuditEvent {
 
     /// Records that the gateway refused the call before it reached a service.
     #[must_use]
-    pub fn refused(mut self, error: &FrontDoorError) -> AuditEvent {
+    pub fn refused(mut self, error: &ApiListenerError) -> AuditEventBuilder {
         // Keep only access-denied messages: others may quote a parameter or a header.
         if error.code.starts_with("AccessDenied") {
             self.body["errorMessage"] = json!(format!("{:.1024}", error.message));
@@ -207,7 +216,7 @@ impl AuditEvent {
         status: StatusCode,
         headers: &http::HeaderMap,
         body: &[u8],
-    ) -> AuditEvent {
+    ) -> AuditEventBuilder {
         let text = String::from_utf8_lossy(&body[..body.len().min(4_096)]);
         let between = |open: &str, close: char| text.split_once(open)?.1.split(close).next();
         if status.as_u16() < 400 {
@@ -240,7 +249,7 @@ impl AuditEvent {
         self.failed(code.unwrap_or(status.as_str()))
     }
 
-    fn failed(mut self, code: &str) -> AuditEvent {
+    fn failed(mut self, code: &str) -> AuditEventBuilder {
         self.body["errorCode"] = json!(format!("{code:.128}"));
         if self.class != AuditEventClass::Unauthenticated {
             self.class = AuditEventClass::Refusal;

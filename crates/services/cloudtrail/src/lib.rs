@@ -9,6 +9,6 @@ mod parameters;
 mod service;
 mod trail;
 
-pub use event::{AuditEvent, AuditEventClass};
-pub use lookup::{EventFilter, user_name};
-pub use trail::AuditTrail;
+pub use event::{AuditEventBuilder, AuditEventClass};
+pub use lookup::{AuditLookupFilter, user_name};
+pub use trail::AllRegionsAuditTrail;

@@ -10,7 +10,7 @@ use crate::trail::{KEPT_MS, StoredAuditEvent};
 
 /// The filter of a search of audit records.
 #[derive(Debug, Default)]
-pub struct EventFilter {
+pub struct AuditLookupFilter {
     /// `LookupEvents`' attributes, such as `EventName`, each with the value that it must have.
     pub attributes: Vec<(String, String)>,
     /// Only calls that failed, or that policies would have refused.
@@ -23,7 +23,7 @@ pub struct EventFilter {
     pub limit: usize,
 }
 
-impl EventFilter {
+impl AuditLookupFilter {
     /// Finds the audit records that match this search, and returns them with their ids, newest first.
     ///
     /// # Errors

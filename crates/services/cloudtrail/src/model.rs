@@ -4,16 +4,16 @@ quorate_wire::operations! {
     LookupEvents: Read [EndTime EventCategory LookupAttributes MaxResults NextToken StartTime] [];
 }
 
-use quorate_wire::frame::Member;
+use quorate_wire::framework::TrackedParameter;
 
 #[rustfmt::skip]
 pub struct Input {
-    pub(crate) end_time: Member<f64>,
-    pub(crate) event_category: Member<String>,
-    pub(crate) lookup_attributes: Member<Vec<serde_json::Value>>,
-    pub(crate) max_results: Member<i64>,
-    pub(crate) next_token: Member<String>,
-    pub(crate) start_time: Member<f64>,
+    pub(crate) end_time: TrackedParameter<f64>,
+    pub(crate) event_category: TrackedParameter<String>,
+    pub(crate) lookup_attributes: TrackedParameter<Vec<serde_json::Value>>,
+    pub(crate) max_results: TrackedParameter<i64>,
+    pub(crate) next_token: TrackedParameter<String>,
+    pub(crate) start_time: TrackedParameter<f64>,
 }
 
 quorate_wire::input! {

@@ -5,13 +5,13 @@ use serde_json::{Map, Value, json};
 
 use quorate_wire::cbor;
 use quorate_wire::query::QueryForm;
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::service::AuthenticatedApiCall;
 
 const HIDDEN: &str = "HIDDEN_DUE_TO_SECURITY_REASONS";
 const BODY_BYTES_MAX: usize = 256 << 10;
 const RECORDED_BYTES_MAX: usize = 4_096;
 
-pub(crate) fn audited(call: &VerifiedCall, members: &[&str]) -> Value {
+pub(crate) fn audited(call: &AuthenticatedApiCall, members: &[&str]) -> Value {
     let all = (call.body.len() <= BODY_BYTES_MAX)
         .then(|| read(call))
         .flatten();
@@ -34,7 +34,7 @@ pub(crate) fn audited(call: &VerifiedCall, members: &[&str]) -> Value {
         .unwrap_or_else(|| json!({ "omitted": true }))
 }
 
-fn read(call: &VerifiedCall) -> Option<Map<String, Value>> {
+fn read(call: &AuthenticatedApiCall) -> Option<Map<String, Value>> {
     if call.headers.contains_key("smithy-protocol") {
         return cbor::decode(&call.body).ok();
     }

@@ -3,21 +3,22 @@
 use std::sync::Arc;
 
 use quorate_wire::error::bad;
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ServiceProtocol,
 };
-use quorate_wire::model::Operations;
+use quorate_wire::model::OperationEnum;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_wire::access::RequiredPermission;
+use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::client::{text, texts};
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::service::AuthenticatedApiCall;
 
-use crate::lookup::{EventFilter, attribute, resource_type, user_name};
+use crate::lookup::{AuditLookupFilter, attribute, resource_type, user_name};
 use crate::model::{Input, Op};
-use crate::trail::AuditTrail;
+use crate::trail::AllRegionsAuditTrail;
 
 const RESULTS_MAX: usize = 50;
 
@@ -29,7 +30,7 @@ struct LookupAttribute {
 }
 
 impl Input {
-    fn lookup(&self) -> Result<EventFilter, ApiCallError> {
+    fn lookup(&self) -> Result<AuditLookupFilter, ApiCallError> {
         let check = |holds: bool, code, why: &str| {
             holds
                 .then_some(())
@@ -84,7 +85,7 @@ impl Input {
             .end_time
             .cloned()
             .map(|end| format!("{:010}", (end as u64).min(9_999_999_998) + 1));
-        Ok(EventFilter {
+        Ok(AuditLookupFilter {
             attributes,
             only_refused: false,
             since: UnixMillis((start_s.floor() * 1e3) as u64),
@@ -94,8 +95,12 @@ impl Input {
     }
 }
 
-impl AuditTrail {
-    async fn look_up(&self, call: &VerifiedCall, input: &Input) -> Result<Value, ApiCallError> {
+impl AllRegionsAuditTrail {
+    async fn look_up(
+        &self,
+        call: &AuthenticatedApiCall,
+        input: &Input,
+    ) -> Result<Value, ApiCallError> {
         let region = self
             .regions
             .iter()
@@ -135,7 +140,7 @@ fn summary(event: &Value) -> Value {
     })
 }
 
-impl AuditTrail {
+impl AllRegionsAuditTrail {
     /// The finished service, for a gateway (see `quorate_wire::into_service`).
     #[must_use]
     #[inline(never)]
@@ -144,9 +149,9 @@ impl AuditTrail {
     }
 }
 
-impl FrameworkApi for AuditTrail {
+impl FrameworkServiceSpec for AllRegionsAuditTrail {
     const SIGNING_NAME: &'static str = "cloudtrail";
-    const FORMAT: ApiFormat = ApiFormat::Json;
+    const FORMAT: ServiceProtocol = ServiceProtocol::Json;
     const CODES: ErrorCodeTable = ErrorCodeTable {
         not_offered: bad("ServiceNotOffered"),
         ..ErrorCodeTable::with_invalid("SerializationException")
@@ -156,7 +161,7 @@ impl FrameworkApi for AuditTrail {
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         Ok(vec![RequiredPermission::new(
             format!("cloudtrail:{}", parsed.operation.name()),
@@ -166,7 +171,7 @@ impl FrameworkApi for AuditTrail {
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         match parsed.operation {
             Op::LookupEvents => self

@@ -9,16 +9,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use quorate_wire::access::AuditCategory;
+use quorate_wire::call_permissions::AuditCategory;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Record, Txn};
 use quorate_policy::GlobalConditionContext;
-use quorate_wire::access::ApiOperation;
+use quorate_wire::call_permissions::AuditedOperation;
 
-use crate::event::{AuditEvent, AuditEventClass};
+use crate::event::{AuditEventBuilder, AuditEventClass};
 
 /// The retention period, as in CloudTrail's event history.
 pub(crate) const KEPT_MS: u64 = 90 * 24 * 3_600_000;
@@ -48,7 +48,7 @@ struct AuditQueue {
 }
 
 impl AuditQueue {
-    fn push(&mut self, event: &AuditEvent) {
+    fn push(&mut self, event: &AuditEventBuilder) {
         let at = UnixMillis::now();
         self.serial += 1;
         let id = format!(
@@ -68,7 +68,7 @@ impl AuditQueue {
     }
 }
 
-pub(crate) struct RegionTrail {
+pub(crate) struct RegionAuditWriter {
     pub(crate) name: RegionName,
     pub(crate) catalog: Catalog,
     queue: Mutex<AuditQueue>,
@@ -77,16 +77,16 @@ pub(crate) struct RegionTrail {
 }
 
 /// The CloudTrail audit trails of all regions that this process serves.
-pub struct AuditTrail {
-    pub(crate) regions: Vec<Arc<RegionTrail>>,
+pub struct AllRegionsAuditTrail {
+    pub(crate) regions: Vec<Arc<RegionAuditWriter>>,
 }
 
-impl AuditTrail {
+impl AllRegionsAuditTrail {
     /// Starts an audit writer task for each region, of which there is at least one. The first region also gets the records of
     /// unknown regions.
-    pub fn start(regions: impl IntoIterator<Item = (RegionName, Catalog)>) -> AuditTrail {
+    pub fn start(regions: impl IntoIterator<Item = (RegionName, Catalog)>) -> AllRegionsAuditTrail {
         let start = |(name, catalog)| {
-            let trail = Arc::new(RegionTrail {
+            let trail = Arc::new(RegionAuditWriter {
                 name,
                 catalog,
                 queue: Mutex::default(),
@@ -96,12 +96,12 @@ impl AuditTrail {
             tokio::spawn(trail.clone().run());
             trail
         };
-        AuditTrail {
+        AllRegionsAuditTrail {
             regions: regions.into_iter().map(start).collect(),
         }
     }
 
-    fn of(&self, event: &AuditEvent) -> &RegionTrail {
+    fn of(&self, event: &AuditEventBuilder) -> &RegionAuditWriter {
         let own = self
             .regions
             .iter()
@@ -110,7 +110,7 @@ impl AuditTrail {
     }
 
     /// Queues a record. False if the queue is full.
-    pub fn note(&self, event: &AuditEvent) -> bool {
+    pub fn note(&self, event: &AuditEventBuilder) -> bool {
         let region = self.of(event);
         let mut queue = region.queue();
         let of_class = queue
@@ -129,7 +129,7 @@ impl AuditTrail {
     }
 
     /// Queues an audit record. For a successful change, it also waits until the record is committed, with a timeout.
-    pub async fn keep(&self, event: &AuditEvent) {
+    pub async fn keep(&self, event: &AuditEventBuilder) {
         self.note(event);
         if event.class == AuditEventClass::Change {
             let outcome = tokio::time::timeout(COMMIT_WAIT, self.of(event).flush()).await;
@@ -143,7 +143,7 @@ impl AuditTrail {
     }
 }
 
-impl RegionTrail {
+impl RegionAuditWriter {
     fn queue(&self) -> MutexGuard<'_, AuditQueue> {
         self.queue.lock().expect("no holder panics")
     }
@@ -168,11 +168,11 @@ impl RegionTrail {
                 region: self.name.as_str(),
                 ..GlobalConditionContext::default()
             };
-            let mut event = AuditEvent {
+            let mut event = AuditEventBuilder {
                 class,
-                ..AuditEvent::new(
+                ..AuditEventBuilder::new(
                     "cloudtrail",
-                    &ApiOperation::new("EventsDropped", AuditCategory::Change),
+                    &AuditedOperation::new("EventsDropped", AuditCategory::Change),
                     &now,
                     "",
                 )
@@ -226,10 +226,10 @@ mod tests {
     #[tokio::test]
     async fn a_flood_is_bounded_and_counted_and_pushes_out_no_change() {
         let catalog = Catalog::in_memory();
-        let trail = AuditTrail::start([("us-east-1".parse().unwrap(), catalog.clone())]);
-        let change = AuditEvent::new(
+        let trail = AllRegionsAuditTrail::start([("us-east-1".parse().unwrap(), catalog.clone())]);
+        let change = AuditEventBuilder::new(
             "rds",
-            &ApiOperation::new("DeleteDBInstance", AuditCategory::Change),
+            &AuditedOperation::new("DeleteDBInstance", AuditCategory::Change),
             &GlobalConditionContext::default(),
             "",
         );
@@ -282,7 +282,7 @@ mod tests {
             ("Username", "app", 4),
             ("Username", "other", 0),
         ] {
-            let lookup = crate::EventFilter {
+            let lookup = crate::AuditLookupFilter {
                 attributes: vec![(name.into(), value.into())],
                 limit: 9,
                 ..Default::default()

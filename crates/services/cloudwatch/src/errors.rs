@@ -1,6 +1,6 @@
 //! The refusals that only CloudWatch has.
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 
 pub(crate) fn invalid_value(why: String) -> ApiCallError {
     ApiCallError::coded("InvalidParameterValue", why)

@@ -11,5 +11,5 @@ mod region;
 
 pub use alarms::{AlarmState, alarm_name, alarm_state, has_fast_alarms, subject_of};
 pub use api::{CloudWatchService, complete};
-pub use history::{MetricHistory, MetricReplica};
-pub use region::{AlarmNotifier, CloudWatchRegion, ContributorCounts, InsightRules};
+pub use history::{MetricHistoryClient, MetricHistoryReplica};
+pub use region::{AlarmNotifier, CloudWatchRegion, ContributorCounts, InsightRuleReader};

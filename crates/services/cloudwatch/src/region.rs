@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use quorate_base::{AccountId, BoxedFuture, RegionName};
 use quorate_control::Catalog;
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 
-use crate::history::MetricHistory;
+use crate::history::MetricHistoryClient;
 
 /// CloudWatch's dependencies in one region.
 pub struct CloudWatchRegion {
@@ -19,11 +19,11 @@ pub struct CloudWatchRegion {
     /// The region's catalog.
     pub catalog: Catalog,
     /// The region's stored metric history.
-    pub history: Arc<MetricHistory>,
+    pub history: Arc<MetricHistoryClient>,
     /// The sender of the notifications of the region's alarms.
     pub notifier: Arc<dyn AlarmNotifier>,
     /// The reader of the region's Contributor Insights rules.
-    pub rules: Option<Arc<dyn InsightRules>>,
+    pub rules: Option<Arc<dyn InsightRuleReader>>,
 }
 
 /// Sends the notifications that CloudWatch alarms' actions ask for.
@@ -47,7 +47,7 @@ pub struct ContributorCounts {
 }
 
 /// Reads the history of Contributor Insights.
-pub trait InsightRules: Send + Sync {
+pub trait InsightRuleReader: Send + Sync {
     /// Reads a rule's counts; none if no rule has this name.
     fn contributions<'a>(
         &'a self,

@@ -8,7 +8,7 @@ use crate::conflict_retry::retry;
 use crate::error::CatalogError;
 use crate::memory_backend::MemoryBackend;
 use crate::record::{Record, StoredRecord, key_of};
-use crate::store::{CatalogStore, TxnOutcome};
+use crate::store::{CatalogKeyValueMap, TxnOutcome};
 use crate::txn::Txn;
 use crate::view::View;
 
@@ -121,7 +121,7 @@ impl Catalog {
 
 /// Reads one record out of a store.
 pub(crate) fn read_from<R: Record>(
-    store: &CatalogStore,
+    store: &CatalogKeyValueMap,
     id: &str,
 ) -> Result<Option<StoredRecord<R>>, CatalogError> {
     let key = key_of::<R>(id);
@@ -140,7 +140,7 @@ pub(crate) fn read_from<R: Record>(
 
 /// Reads all records of a table out of a store.
 pub(crate) fn list_from<R: Record>(
-    store: &CatalogStore,
+    store: &CatalogKeyValueMap,
 ) -> Result<Vec<StoredRecord<R>>, CatalogError> {
     let prefix = key_of::<R>("");
     store

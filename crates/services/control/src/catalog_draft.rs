@@ -5,13 +5,15 @@ use std::sync::Arc;
 
 use quorate_base::Revision;
 use quorate_cipher::Cipher;
-use quorate_consensus::{GroupError, StateMachine, Voter, bootstrap_group, replay_group};
+use quorate_consensus::{
+    GroupError, InMemoryStateMachine, VoterContact, bootstrap_group, replay_group,
+};
 
 use crate::catalog::list_from;
 use crate::error::CatalogError;
 use crate::record::{Record, StoredRecord};
 use crate::state_machine::CatalogStateMachine;
-use crate::store::CatalogStore;
+use crate::store::CatalogKeyValueMap;
 use crate::txn::{Txn, TxnCondition, TxnWrite};
 use crate::view::View;
 
@@ -21,13 +23,13 @@ const REVISION_GAP: u64 = 1 << 32;
 
 /// A private copy of the catalog.
 #[derive(Debug, Clone, Default)]
-pub struct CatalogDraft(CatalogStore);
+pub struct CatalogWorkingCopy(CatalogKeyValueMap);
 
-impl CatalogDraft {
+impl CatalogWorkingCopy {
     /// A copy of a catalog view.
     #[must_use]
-    pub fn of(view: &View) -> CatalogDraft {
-        CatalogDraft(view.snapshot())
+    pub fn of(view: &View) -> CatalogWorkingCopy {
+        CatalogWorkingCopy(view.snapshot())
     }
 
     /// A view of the draft as it is now.
@@ -42,22 +44,22 @@ impl CatalogDraft {
     ///
     /// # Errors
     /// Why the log cannot be read.
-    pub async fn of_log(folder: &Path, cipher: &Cipher) -> Result<CatalogDraft, String> {
+    pub async fn of_log(folder: &Path, cipher: &Cipher) -> Result<CatalogWorkingCopy, String> {
         let machine = Arc::new(CatalogStateMachine::default());
         replay_group(folder, cipher, machine.clone())
             .await
             .map_err(reason)?;
-        Ok(CatalogDraft::of(machine.view()))
+        Ok(CatalogWorkingCopy::of(machine.view()))
     }
 
     /// Decodes a catalog snapshot that `encode` wrote.
     ///
     /// # Errors
     /// Why the bytes are not a catalog snapshot.
-    pub fn decode(bytes: &[u8]) -> Result<CatalogDraft, String> {
+    pub fn decode(bytes: &[u8]) -> Result<CatalogWorkingCopy, String> {
         let machine = CatalogStateMachine::default();
         machine.restore(bytes)?;
-        Ok(CatalogDraft::of(machine.view()))
+        Ok(CatalogWorkingCopy::of(machine.view()))
     }
 
     /// The bytes of a snapshot of the catalog.
@@ -76,7 +78,7 @@ impl CatalogDraft {
         mut self,
         folder: &Path,
         cipher: &Cipher,
-        voters: &[Voter],
+        voters: &[VoterContact],
     ) -> Result<(), String> {
         let index = self.0.revision().0 + REVISION_GAP;
         self.0.advance(Revision(index));
@@ -181,7 +183,7 @@ impl CatalogDraft {
 
     /// The transaction that turns the catalog copy `before` into this one. It commits only if the changed records are still as in
     /// `before`.
-    pub fn changes_since(&self, before: &CatalogDraft) -> Txn {
+    pub fn changes_since(&self, before: &CatalogWorkingCopy) -> Txn {
         let mut txn = Txn::new();
         for (key, old) in before.0.scan("") {
             txn.writes.push(match self.0.get(key) {

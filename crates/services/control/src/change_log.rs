@@ -11,14 +11,14 @@ use crate::store::KeyChange;
 const KEYS_MAX: usize = 4_096;
 
 #[derive(Default)]
-pub(crate) struct ChangeLog {
+pub(crate) struct ChangedKeyLog {
     complete_above: Revision,
     keys: VecDeque<(Revision, String)>,
 }
 
-impl ChangeLog {
-    pub(crate) fn starting_at(revision: Revision) -> ChangeLog {
-        ChangeLog {
+impl ChangedKeyLog {
+    pub(crate) fn starting_at(revision: Revision) -> ChangedKeyLog {
+        ChangedKeyLog {
             complete_above: revision,
             keys: VecDeque::new(),
         }

@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::time::Duration;
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 
 use crate::error::CatalogError;
 
@@ -13,18 +13,18 @@ const ATTEMPTS_MAX: u64 = 16;
 const PAUSE_MS: u64 = 10;
 
 /// An error that may be a write conflict.
-pub trait MaybeConflict {
+pub trait ConflictAwareError {
     /// Whether the error is a write conflict.
     fn is_conflict(&self) -> bool;
 }
 
-impl MaybeConflict for CatalogError {
+impl ConflictAwareError for CatalogError {
     fn is_conflict(&self) -> bool {
         matches!(self, CatalogError::Conflict { .. })
     }
 }
 
-impl MaybeConflict for ApiCallError {
+impl ConflictAwareError for ApiCallError {
     fn is_conflict(&self) -> bool {
         matches!(self, ApiCallError::Contested(_))
     }
@@ -47,7 +47,7 @@ impl From<CatalogError> for ApiCallError {
 /// The attempt's error, or its conflict once the retries are exhausted.
 pub async fn retry<T, E, F>(mut attempt: impl FnMut() -> F) -> Result<T, E>
 where
-    E: MaybeConflict,
+    E: ConflictAwareError,
     F: Future<Output = Result<T, E>>,
 {
     for tried in 1..ATTEMPTS_MAX {

@@ -15,7 +15,7 @@ use crate::change_log::ChangedKeys;
 use crate::error::CatalogError;
 use crate::node_downtime::NodeDowntimes;
 use crate::record::key_of;
-use crate::recovery::AwaitedNodes;
+use crate::recovery_hooks::AwaitedNodes;
 use crate::replica::CatalogReplica;
 use crate::roster::NodeRoster;
 use crate::txn::Txn;
@@ -35,7 +35,7 @@ const ROUTINE_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A catalog change that a controller has planned: its transaction, and a description for the log.
 #[derive(Debug, Clone)]
-pub struct PlannedChange {
+pub struct PlannedCatalogChange {
     /// The transaction to commit.
     pub txn: Txn,
     /// The change's description for the log, as in `db1: status available`.
@@ -52,7 +52,7 @@ pub trait Controller: Send {
         &mut self,
         view: &View,
         roster: NodeRoster,
-    ) -> Result<Vec<PlannedChange>, CatalogError>;
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError>;
 
     /// Plans only for the resources whose records are in `changed`. The next full pass handles any effects on others.
     ///
@@ -63,7 +63,7 @@ pub trait Controller: Send {
         view: &View,
         roster: NodeRoster,
         _changed: &ChangedKeys,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         self.plans(view, roster)
     }
 
@@ -99,7 +99,7 @@ async fn reconcile_loop(replica: Arc<CatalogReplica>, controller: Box<dyn Contro
     let view = replica.catalog().view().clone();
     let mut wakeup = view.subscribe();
     let mut inputs = view.watch(&[controller.inputs(), vec![key_of::<AwaitedNodes>("")]].concat());
-    let mut passes = ReconcileLoop {
+    let mut passes = ControllerLoop {
         replica: &replica,
         view,
         controller,
@@ -150,7 +150,7 @@ async fn reconcile_loop(replica: Arc<CatalogReplica>, controller: Box<dyn Contro
     }
 }
 
-struct ReconcileLoop<'a> {
+struct ControllerLoop<'a> {
     replica: &'a CatalogReplica,
     view: View,
     controller: Box<dyn Controller>,
@@ -159,7 +159,7 @@ struct ReconcileLoop<'a> {
     seen: Revision,
 }
 
-impl ReconcileLoop<'_> {
+impl ControllerLoop<'_> {
     /// Runs one reconcile pass over the changed resources, or over all. True if any catalog change was due.
     async fn run(&mut self, only: Option<ChangedKeys>) -> bool {
         self.seen = self.view.revision();
@@ -170,7 +170,7 @@ impl ReconcileLoop<'_> {
     }
 
     async fn decide(&mut self, only: Option<ChangedKeys>) -> Result<bool, CatalogError> {
-        let ReconcileLoop {
+        let ControllerLoop {
             replica,
             view,
             controller,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use quorate_base::NodeId;
-use quorate_consensus::Voter;
+use quorate_consensus::VoterContact;
 use quorate_region::transport::RpcClient;
 
 use crate::config::{LeaseConfig, VOTER_TIMEOUT};
@@ -20,7 +20,7 @@ const ELECTED_WITHIN: Duration = Duration::from_secs(20);
 /// Whether somebody goes on renewing the session of a node that has not begun to. Waits for a leader of the catalog.
 pub async fn has_duplicate(
     node: &NodeId,
-    voters: Vec<Voter>,
+    voters: Vec<VoterContact>,
     caller: Arc<RpcClient>,
     lease: LeaseConfig,
 ) -> bool {

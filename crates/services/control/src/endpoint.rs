@@ -24,7 +24,7 @@ pub struct Endpoint {
     /// The protocol of the relayed traffic.
     pub protocol: EndpointProtocol,
     /// The list of nodes that clients of a cache cluster get.
-    pub cluster: Option<ClusterConfiguration>,
+    pub cluster: Option<CacheClusterTopology>,
     /// Whether connections may bypass the gateway's relay. That needs a server that requires no help with cancel requests, and a
     /// protocol in which the relay answers nothing itself.
     #[serde(default)]
@@ -64,7 +64,7 @@ pub enum EndpointProtocol {
 
 /// The nodes of a cache cluster, as its configuration endpoint reports them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterConfiguration {
+pub struct CacheClusterTopology {
     /// The version of the cache cluster's node list, which rises with each change.
     pub version: u64,
     /// Where clients reach each node.

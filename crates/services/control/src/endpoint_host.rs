@@ -2,7 +2,7 @@
 
 /// How a gateway chooses the host that it reports for endpoints.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum EndpointHost {
+pub enum EndpointHostPolicy {
     /// The API reports the endpoint's own DNS name or IP address.
     #[default]
     Own,
@@ -12,13 +12,13 @@ pub enum EndpointHost {
     Called,
 }
 
-impl EndpointHost {
+impl EndpointHostPolicy {
     /// The host to report; none to use the endpoint's own name or address. `called` is the request's `Host` header.
     #[must_use]
     pub fn choose(&self, at: crate::EndpointAddress, called: Option<&str>) -> Option<String> {
         match self {
-            EndpointHost::Fixed(name) if at.host.is_none() => Some(name.clone()),
-            EndpointHost::Called => {
+            EndpointHostPolicy::Fixed(name) if at.host.is_none() => Some(name.clone()),
+            EndpointHostPolicy::Called => {
                 let with_port = called?
                     .rsplit_once(':')
                     .filter(|(_, port)| port.parse::<u16>().is_ok());

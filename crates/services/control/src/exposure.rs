@@ -13,7 +13,7 @@ use crate::view::View;
 
 /// One resource's endpoints and listening servers, with the security groups that it names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct NetworkExposure {
+pub struct ResourceNetworkExposure {
     /// `KIND/NAME`, as in `instance/shop`.
     pub resource: String,
     /// The ids of the resource's security groups.
@@ -71,7 +71,7 @@ pub trait ServiceWithEndpoints: Sync {
     ///
     /// # Errors
     /// The catalog cannot be read.
-    fn exposures(&self, view: &View) -> Result<Vec<NetworkExposure>, CatalogError>;
+    fn exposures(&self, view: &View) -> Result<Vec<ResourceNetworkExposure>, CatalogError>;
 
     /// Adds the writes to `txn` that give the service's resources these addresses.
     ///

@@ -24,18 +24,18 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use quorate_base::{BoxedFuture, UnixMillis};
-use quorate_consensus::Voter;
-use quorate_region::transport::{RpcClient, RpcError, RpcPeer, RpcRouter};
+use quorate_consensus::VoterContact;
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcError, RpcRouter};
 
 use self::flapping::FlapDamper;
 use self::packet_loss::{RETRANSMITTED_AFTER, loses_packets};
 use self::verdict::{
-    FaultDebouncer, HostFault, LeaseStatus, PeerProbe, decide_fault, is_cut_off, link_fault,
-    standing_of,
+    FaultDebouncer, HealthCheckFault, ObservedLeaseStatus, VoterProbeResults, decide_fault,
+    is_cut_off, link_fault, standing_of,
 };
 use crate::config::LeaseConfig;
-use crate::lease::Lease;
-use crate::polling::{next_tick, until_tick};
+use crate::engine_polling::{next_tick, until_tick};
+use crate::lease::NodeLeaseHandle;
 use crate::replica::CatalogReplica;
 
 const ECHO: &str = "node.echo";
@@ -44,26 +44,26 @@ const DIAL_BACK: &str = "node.dial-back";
 static LARGE: [u8; 9_216] = [0; 9_216];
 
 /// The health check of one node.
-pub struct HealthCheck {
+pub struct NodeSelfCheck {
     file: PathBuf,
     address: SocketAddr,
     is_exhausted: AtomicBool,
     loses_packets: AtomicBool,
-    standing: Mutex<LeaseStatus>,
+    standing: Mutex<ObservedLeaseStatus>,
     round: Duration,
     /// When the health check's test write to `file` began, while it has not completed.
     writing_since: Mutex<Option<Instant>>,
 }
 
-impl HealthCheck {
+impl NodeSelfCheck {
     /// A check of the node at `address`, and of the disk that holds `folder`. It answers other nodes' checks through `router`.
     pub fn new(
         folder: &Path,
         address: SocketAddr,
         config: LeaseConfig,
         router: &mut RpcRouter,
-    ) -> Arc<HealthCheck> {
-        let check = Arc::new(HealthCheck {
+    ) -> Arc<NodeSelfCheck> {
+        let check = Arc::new(NodeSelfCheck {
             file: folder.join("health-check"),
             round: config.lease() / 2,
             address,
@@ -73,32 +73,38 @@ impl HealthCheck {
             writing_since: Mutex::default(),
         });
         let requested = check.clone();
-        router.on(ECHO, move |_: RpcPeer, payload: Bytes| {
+        router.on(ECHO, move |_: AuthenticatedRpcCaller, payload: Bytes| {
             std::future::ready(Ok((requested.local_fault().is_some(), payload)))
         });
         let requested = check.clone();
-        router.on(DIAL_BACK, move |_: RpcPeer, address: SocketAddr| {
-            let connecting = tokio::time::timeout(requested.round / 2, TcpStream::connect(address));
-            let standing = *requested.standing();
-            async move { Ok((matches!(connecting.await, Ok(Ok(_))), standing)) }
-        });
+        router.on(
+            DIAL_BACK,
+            move |_: AuthenticatedRpcCaller, address: SocketAddr| {
+                let connecting =
+                    tokio::time::timeout(requested.round / 2, TcpStream::connect(address));
+                let standing = *requested.standing();
+                async move { Ok((matches!(connecting.await, Ok(Ok(_))), standing)) }
+            },
+        );
         check
     }
 
     /// Checks this host against `peers`, the other voters, until the future is dropped.
     pub fn run(
         self: Arc<Self>,
-        peers: Vec<Voter>,
+        peers: Vec<VoterContact>,
         caller: Arc<RpcClient>,
-        lease: Lease,
+        lease: NodeLeaseHandle,
         replica: Option<Arc<CatalogReplica>>,
     ) -> BoxedFuture<'static, ()> {
         Box::pin(async move {
-            let on_change = |fault: Option<HostFault>| {
+            let on_change = |fault: Option<HealthCheckFault>| {
                 caller.set_muted(fault.is_some());
                 // Repeated network isolation alone does not stop this node's engines. The other hosts may be down, and this node's
                 // caches may be the last copies.
-                lease.set_withdrawn(fault.is_some_and(|fault| fault != HostFault::IsolatedAgain));
+                lease.set_withdrawn(
+                    fault.is_some_and(|fault| fault != HealthCheckFault::IsolatedAgain),
+                );
                 // Make this node's agents poll quickly, as if every peer had failed. A node that has withdrawn from the region
                 // reaches no peer.
                 peers
@@ -122,10 +128,10 @@ impl HealthCheck {
 
     async fn compare(
         &self,
-        peers: &[Voter],
+        peers: &[VoterContact],
         caller: &RpcClient,
-        lease: &Lease,
-        on_change: impl Fn(Option<HostFault>),
+        lease: &NodeLeaseHandle,
+        on_change: impl Fn(Option<HealthCheckFault>),
     ) {
         // Use a separate connection for each probe size, because a lost packet blocks its whole connection.
         let small = &caller.never_muted();
@@ -134,7 +140,7 @@ impl HealthCheck {
         let mut flaps = FlapDamper::default();
         let mut lasting = None;
         let mut reported = None;
-        let mut last = vec![PeerProbe::default(); peers.len()];
+        let mut last = vec![VoterProbeResults::default(); peers.len()];
         let first = tokio::time::Instant::now() + until_tick(UnixMillis::now(), self.round);
         let mut rounds = tokio::time::interval_at(first, self.round);
         rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -157,7 +163,7 @@ impl HealthCheck {
             let standing = standing_of(lease.is_held(), &flaps, &probes);
             *self.standing() = standing;
             let fault = decide_fault(self.local_fault(), &probes)
-                .or(is_cut_off(standing, &probes).then_some(HostFault::CutOff));
+                .or(is_cut_off(standing, &probes).then_some(HealthCheckFault::CutOff));
             if verdict.flips(fault.is_some()) {
                 lasting = fault;
             }
@@ -171,11 +177,11 @@ impl HealthCheck {
 
     async fn probe(
         &self,
-        peer: &Voter,
-        last: &PeerProbe,
+        peer: &VoterContact,
+        last: &VoterProbeResults,
         small: &RpcClient,
         large: &RpcClient,
-    ) -> PeerProbe {
+    ) -> VoterProbeResults {
         let began = Instant::now();
         let dial_back = small.call(
             &peer.node,
@@ -191,10 +197,10 @@ impl HealthCheck {
         );
         let (has_connected, standing) = match dialed {
             // A refused RPC comes from a live node of an earlier release, which may need this node for its quorum.
-            Err(RpcError::Refused { .. }) => (None, Some(LeaseStatus::Lapsed)),
+            Err(RpcError::Refused { .. }) => (None, Some(ObservedLeaseStatus::Lapsed)),
             dialed => dialed.ok().unzip(),
         };
-        PeerProbe {
+        VoterProbeResults {
             has_local_fault,
             was_healthy: has_local_fault.map_or(last.was_healthy, |has_fault| !has_fault),
             is_slow: began.elapsed() >= RETRANSMITTED_AFTER,
@@ -204,7 +210,7 @@ impl HealthCheck {
         }
     }
 
-    async fn probe_loss(&self, peers: &[Voter], last: &[PeerProbe]) {
+    async fn probe_loss(&self, peers: &[VoterContact], last: &[VoterProbeResults]) {
         if self.loses_packets.load(Ordering::Relaxed) || last.iter().all(|probe| probe.is_slow) {
             let addresses = peers.iter().map(|peer| peer.address).collect();
             self.loses_packets
@@ -214,7 +220,12 @@ impl HealthCheck {
 
     /// Sends an echo request, and returns whether the peer reports a fault of its own host. None without an answer; a node of an
     /// earlier release never gives one.
-    async fn echo(&self, caller: &RpcClient, peer: &Voter, payload: &'static [u8]) -> Option<bool> {
+    async fn echo(
+        &self,
+        caller: &RpcClient,
+        peer: &VoterContact,
+        payload: &'static [u8],
+    ) -> Option<bool> {
         let payload = Bytes::from_static(payload);
         let answer =
             caller.call::<_, (bool, Bytes)>(&peer.node, peer.address, ECHO, &payload, self.round);
@@ -242,7 +253,7 @@ impl HealthCheck {
         }
     }
 
-    fn standing(&self) -> MutexGuard<'_, LeaseStatus> {
+    fn standing(&self) -> MutexGuard<'_, ObservedLeaseStatus> {
         self.standing.lock().expect("no holder panics")
     }
 
@@ -250,17 +261,17 @@ impl HealthCheck {
         *self.writing_since.lock().expect("no holder panics") = since;
     }
 
-    fn local_fault(&self) -> Option<HostFault> {
+    fn local_fault(&self) -> Option<HealthCheckFault> {
         if self.is_exhausted.load(Ordering::Relaxed) {
-            return Some(HostFault::Exhausted);
+            return Some(HealthCheckFault::Exhausted);
         }
         if self.loses_packets.load(Ordering::Relaxed) {
-            return Some(HostFault::LosesPackets);
+            return Some(HealthCheckFault::LosesPackets);
         }
         let since = self.writing_since.lock().expect("no holder panics");
         since
             .is_some_and(|since| since.elapsed() > self.round)
-            .then_some(HostFault::HungDisk)
+            .then_some(HealthCheckFault::HungDisk)
     }
 }
 

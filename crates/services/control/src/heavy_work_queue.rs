@@ -33,17 +33,17 @@ pub enum HeavyWorkKind {
 
 /// A node's priority queue that limits concurrent heavy work, such as database copies and snapshots. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct HeavyWorkQueue(Arc<HeavyWorkState>);
+pub struct HeavyWorkQueue(Arc<HeavyWorkQueueState>);
 
 #[derive(Debug)]
-struct HeavyWorkState {
+struct HeavyWorkQueueState {
     slots: usize,
-    queue: Mutex<HeavyWorkTickets>,
+    queue: Mutex<HeavyWorkTicketTable>,
     released: Notify,
 }
 
 #[derive(Debug, Default)]
-struct HeavyWorkTickets {
+struct HeavyWorkTicketTable {
     issued: u64,
     /// All tickets of the heavy-work queue, in order of priority and arrival, each with the time at which it was granted.
     turns: BTreeMap<(HeavyWorkKind, u64), Option<Instant>>,
@@ -66,7 +66,7 @@ impl Default for HeavyWorkQueue {
 
 impl HeavyWorkQueue {
     fn with_slots(slots: usize) -> HeavyWorkQueue {
-        HeavyWorkQueue(Arc::new(HeavyWorkState {
+        HeavyWorkQueue(Arc::new(HeavyWorkQueueState {
             slots,
             queue: Mutex::default(),
             released: Notify::new(),
@@ -97,7 +97,7 @@ impl HeavyWorkQueue {
         held.as_ref().is_none_or(HeavyWorkTicket::is_granted)
     }
 
-    fn queue(&self) -> MutexGuard<'_, HeavyWorkTickets> {
+    fn queue(&self) -> MutexGuard<'_, HeavyWorkTicketTable> {
         self.0.queue.lock().expect("no holder of the lock panics")
     }
 }

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
 use quorate_base::NodeId;
-use quorate_consensus::Voter;
+use quorate_consensus::VoterContact;
 use quorate_region::transport::{RpcClient, RpcError};
 
 use crate::config::{ELECTION_PAUSE, VOTER_TIMEOUT};
@@ -22,7 +22,7 @@ const ATTEMPTS_MIN: u32 = 4;
 /// An RPC client for the catalog's leader. Caches which voter leads.
 pub(crate) struct CatalogLeaderClient {
     caller: Arc<RpcClient>,
-    voters: Vec<Voter>,
+    voters: Vec<VoterContact>,
     believed: Mutex<usize>,
 }
 
@@ -36,7 +36,7 @@ pub(crate) enum RpcRetrySafety {
 }
 
 impl CatalogLeaderClient {
-    pub(crate) fn new(caller: Arc<RpcClient>, voters: Vec<Voter>) -> CatalogLeaderClient {
+    pub(crate) fn new(caller: Arc<RpcClient>, voters: Vec<VoterContact>) -> CatalogLeaderClient {
         assert!(!voters.is_empty(), "a region has voters");
         CatalogLeaderClient {
             caller,
@@ -45,7 +45,7 @@ impl CatalogLeaderClient {
         }
     }
 
-    pub(crate) fn voters(&self) -> &[Voter] {
+    pub(crate) fn voters(&self) -> &[VoterContact] {
         &self.voters
     }
 
@@ -71,7 +71,7 @@ impl CatalogLeaderClient {
                     return Err(CatalogError::Unavailable(last_reason));
                 }
                 let at = *self.believed.lock().expect("no holder panics") % self.voters.len();
-                let Voter { node, address } = &self.voters[at];
+                let VoterContact { node, address } = &self.voters[at];
                 match self
                     .put(node, *address, method, question, left.min(patience))
                     .await
@@ -117,7 +117,7 @@ impl CatalogLeaderClient {
     }
 
     /// Updates the cached leader from a hint.
-    pub(crate) fn hint(&self, leader: Option<&Voter>) {
+    pub(crate) fn hint(&self, leader: Option<&VoterContact>) {
         let known = leader.and_then(|v| self.voters.iter().position(|own| own.node == v.node));
         if let Some(at) = known {
             *self.believed.lock().expect("no holder panics") = at;
@@ -125,7 +125,7 @@ impl CatalogLeaderClient {
     }
 
     /// Chooses the next voter to try: the one named as leader, or else the one after `tried`.
-    fn choose_next(&self, named: Option<&Voter>, tried: usize) {
+    fn choose_next(&self, named: Option<&VoterContact>, tried: usize) {
         let named = named.and_then(|v| self.voters.iter().position(|known| known.node == v.node));
         let mut believed = self.believed.lock().expect("no holder panics");
         *believed = named.unwrap_or(tried + 1) % self.voters.len();

@@ -11,19 +11,19 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use quorate_base::{NodeId, Revision};
-use quorate_consensus::Voter;
+use quorate_consensus::VoterContact;
 use quorate_region::transport::RpcClient;
 
 use crate::config::LeaseConfig;
+use crate::engine_polling::PollingSchedule;
 use crate::leader_client::{CatalogLeaderClient, RpcRetrySafety};
 use crate::messages::{LeaseRenewalRequest, NodeStatusReports, RENEW, URGENT, WARNING};
-use crate::polling::PollingSchedule;
-use crate::recent_ports::RecentPorts;
+use crate::recent_ports::RecentEnginePorts;
 use crate::view::View;
 
 /// Keeps a node's session alive. Cheap to clone.
 #[derive(Clone)]
-pub struct Lease {
+pub struct NodeLeaseHandle {
     shared: Arc<NodeLeaseState>,
 }
 
@@ -34,14 +34,14 @@ struct NodeLeaseState {
     until: watch::Sender<Option<Instant>>,
     is_withdrawn: AtomicBool,
     polling: PollingSchedule,
-    ports: RecentPorts,
+    ports: RecentEnginePorts,
 }
 
-impl Lease {
+impl NodeLeaseHandle {
     /// Creates a node's lease, which is not held yet. `keep` acquires and renews it.
     #[must_use]
-    pub fn new(config: LeaseConfig) -> Lease {
-        Lease {
+    pub fn new(config: LeaseConfig) -> NodeLeaseHandle {
+        NodeLeaseHandle {
             shared: Arc::new(NodeLeaseState {
                 config,
                 observed: Mutex::default(),
@@ -49,7 +49,7 @@ impl Lease {
                 until: watch::Sender::new(None),
                 is_withdrawn: AtomicBool::new(false),
                 polling: PollingSchedule::default(),
-                ports: RecentPorts::default(),
+                ports: RecentEnginePorts::default(),
             }),
         }
     }
@@ -68,7 +68,7 @@ impl Lease {
 
     /// The ports that the agents on this node have chosen for engines.
     #[must_use]
-    pub fn recent_ports(&self) -> &RecentPorts {
+    pub fn recent_ports(&self) -> &RecentEnginePorts {
         &self.shared.ports
     }
 
@@ -135,7 +135,13 @@ impl Lease {
     }
 
     /// Renews the session until the future is dropped.
-    pub async fn keep(&self, node: NodeId, voters: Vec<Voter>, caller: Arc<RpcClient>, view: View) {
+    pub async fn keep(
+        &self,
+        node: NodeId,
+        voters: Vec<VoterContact>,
+        caller: Arc<RpcClient>,
+        view: View,
+    ) {
         let leader = CatalogLeaderClient::new(Arc::new(caller.separate()), voters);
         let NodeLeaseState {
             config,

@@ -6,18 +6,17 @@
 mod catalog;
 mod catalog_draft;
 mod change_log;
-mod clock;
 mod config;
 mod conflict_retry;
 mod controller;
 mod disk_rollback;
 mod draining_nodes;
-mod driver;
 mod duplicate_node;
 mod endpoint;
 mod endpoint_address;
 mod endpoint_host;
 mod endpoint_name;
+mod engine_polling;
 mod error;
 mod events;
 mod exposure;
@@ -25,17 +24,18 @@ mod health;
 mod heavy_work_queue;
 mod leader_client;
 mod lease;
+mod member_driver;
 mod memory_backend;
 mod messages;
 mod node_directory;
 mod node_downtime;
 mod node_exits;
 mod node_record;
-mod polling;
 mod port_table;
 mod recent_ports;
 mod record;
-mod recovery;
+mod recovery_hooks;
+mod region_clock;
 mod region_links;
 mod remote_catalog;
 mod replica;
@@ -50,52 +50,52 @@ mod view;
 mod watchers;
 
 pub use catalog::{BoxedFuture, Catalog, CatalogBackend};
-pub use catalog_draft::CatalogDraft;
+pub use catalog_draft::CatalogWorkingCopy;
 pub use change_log::ChangedKeys;
-pub use clock::{keep_time, serve_clocks};
 pub use config::LeaseConfig;
-pub use conflict_retry::{MaybeConflict, retry};
-pub use controller::{Controller, PlannedChange, run_controller};
+pub use conflict_retry::{ConflictAwareError, retry};
+pub use controller::{Controller, PlannedCatalogChange, run_controller};
 pub use disk_rollback::{
     DiskRollback, DiskRollbackDetector, RollbackCounter, RollbackCounterError,
 };
 pub use draining_nodes::DrainingNode;
-pub use driver::{DrivenMember, ReconcileOutcome, drive_all, register};
 pub use duplicate_node::has_duplicate;
-pub use endpoint::{ClusterConfiguration, Endpoint, EndpointAllocator, EndpointProtocol};
+pub use endpoint::{CacheClusterTopology, Endpoint, EndpointAllocator, EndpointProtocol};
 pub use endpoint_address::EndpointAddress;
-pub use endpoint_host::EndpointHost;
+pub use endpoint_host::EndpointHostPolicy;
 pub use endpoint_name::{
     NAME_DOMAINS, api_name, configuration_alias, endpoint_name, name_patterns,
 };
+pub use engine_polling::{PollingSchedule, keep_recording, next_tick};
 pub use error::CatalogError;
 pub use events::{TimestampedEvent, event_id, forget_old_events};
 pub use exposure::{
-    AddressChanges, ExposedEndpoint, NetworkExposure, ServiceWithEndpoints, readdress_table,
+    AddressChanges, ExposedEndpoint, ResourceNetworkExposure, ServiceWithEndpoints, readdress_table,
 };
-pub use health::HealthCheck;
+pub use health::NodeSelfCheck;
 pub use heavy_work_queue::{HeavyWorkKind, HeavyWorkQueue, HeavyWorkTicket, QUEUED};
-pub use lease::Lease;
+pub use lease::NodeLeaseHandle;
+pub use member_driver::{MemberReconcileOutcome, ReconcilableMember, drive_all, register};
 pub use messages::{NodeSession, NodeSessions, NodeStatusReports};
 pub use node_directory::{DIRECTORY_ID, certificate_names, follow_directory, gateway_names};
 pub use node_downtime::NodeDowntimes;
 pub use node_exits::{NodeExitCallback, answers, refuses, serve_exit_watch, watch_exits};
 pub use node_record::NodeRecord;
-pub use polling::{PollingSchedule, keep_recording, next_tick};
-pub use port_table::{PortClaim, PortTable};
-pub use recent_ports::RecentPorts;
+pub use port_table::{EndpointAddressTable, PortClaim};
+pub use recent_ports::RecentEnginePorts;
 pub use record::{Record, StoredRecord, key_of};
-pub use recovery::{
+pub use recovery_hooks::{
     ArchivedBackup, AwaitedNodes, BackupDamage, BackupObjects, DamageRemedy, RecoveryHooks,
-    RecoveryPlan, RestoreProgress, is_object_of,
+    ResourceRecoveryPlan, ResourceRestoreStage, is_object_of,
 };
-pub use region_links::{LinkError, RegionLink, RegionLinks};
+pub use region_clock::{keep_time, serve_clocks};
+pub use region_links::{CrossRegionCaller, RegionLink, RegionLinkError};
 pub use remote_catalog::RemoteCatalog;
 pub use replica::CatalogReplica;
 pub use roster::NodeRoster;
 pub use secret::RegionSecret;
 pub use sessions::SessionTable;
-pub use store::{CatalogEntry, CatalogStore, KeyChange, TxnOutcome};
-pub use table_cache::CatalogTableCache;
+pub use store::{CatalogEntry, CatalogKeyValueMap, KeyChange, TxnOutcome};
+pub use table_cache::DecodedTableCache;
 pub use txn::Txn;
 pub use view::View;

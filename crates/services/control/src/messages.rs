@@ -6,9 +6,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, Revision};
-use quorate_consensus::Voter;
+use quorate_consensus::VoterContact;
 
-use crate::store::{CatalogStore, KeyChange};
+use crate::store::{CatalogKeyValueMap, KeyChange};
 
 pub(crate) const COMMIT: &str = "catalog.commit";
 pub(crate) const BARRIER: &str = "catalog.barrier";
@@ -28,7 +28,7 @@ pub(crate) enum LeaderReply<T> {
     /// This voter is the catalog's leader, and this is its answer.
     Answer(T),
     /// This voter is not the catalog's leader. The named voter may be.
-    Elsewhere(Option<Voter>),
+    Elsewhere(Option<VoterContact>),
     /// This voter may be the catalog's leader, but no quorum answered.
     NoQuorum(String),
 }
@@ -46,7 +46,7 @@ pub(crate) enum WatchResponse {
     /// All changes after the request's revision, up to this one.
     Changes(Revision, Vec<KeyChange>),
     /// The whole catalog, sent when the voter no longer has the individual changes.
-    Whole(CatalogStore),
+    Whole(CatalogKeyValueMap),
 }
 
 /// A node's status reports on its engines, by a key that the service chose. They are opaque to this crate. `Bytes` serializes like

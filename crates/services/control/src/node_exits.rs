@@ -19,7 +19,7 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout};
 
 use quorate_base::NodeId;
-use quorate_region::transport::{RpcClient, RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
 use crate::catalog::CatalogBackend;
 use crate::node_record::NodeRecord;
@@ -65,10 +65,13 @@ impl NodeExits {
 
 /// Registers the long-poll handler by which voters detect this process's exit.
 pub fn serve_exit_watch(router: &mut RpcRouter) {
-    router.on(STAYS, move |_: RpcPeer, open_ms: u64| async move {
-        tokio::time::sleep(Duration::from_millis(open_ms).min(STAYS_FOR)).await;
-        Ok(())
-    });
+    router.on(
+        STAYS,
+        move |_: AuthenticatedRpcCaller, open_ms: u64| async move {
+            tokio::time::sleep(Duration::from_millis(open_ms).min(STAYS_FOR)).await;
+            Ok(())
+        },
+    );
 }
 
 /// A callback for the exit of a node's process.

@@ -12,7 +12,7 @@ use crate::endpoint::Endpoint;
 use crate::endpoint_address::EndpointAddress;
 use crate::error::CatalogError;
 use crate::record::Record;
-use crate::table_cache::CatalogTableCache;
+use crate::table_cache::DecodedTableCache;
 use crate::txn::Txn;
 use crate::view::View;
 
@@ -31,28 +31,28 @@ impl Record for PortClaim {
 
 /// A snapshot of the addresses of a region's endpoints.
 #[derive(Debug, Clone)]
-pub struct PortTable {
-    claims: Arc<CatalogTableCache<PortClaim>>,
-    endpoints: Arc<CatalogTableCache<Endpoint>>,
+pub struct EndpointAddressTable {
+    claims: Arc<DecodedTableCache<PortClaim>>,
+    endpoints: Arc<DecodedTableCache<Endpoint>>,
 }
 
-impl PortTable {
+impl EndpointAddressTable {
     /// Reads the endpoints' addresses from the newest committed catalog.
     ///
     /// # Errors
     /// The catalog cannot be read.
-    pub async fn read(catalog: &Catalog) -> Result<PortTable, CatalogError> {
-        PortTable::seen(catalog.current_view().await?)
+    pub async fn read(catalog: &Catalog) -> Result<EndpointAddressTable, CatalogError> {
+        EndpointAddressTable::seen(catalog.current_view().await?)
     }
 
     /// Reads the endpoints' addresses from a possibly stale view.
     ///
     /// # Errors
     /// The catalog cannot be read.
-    pub fn seen(view: &View) -> Result<PortTable, CatalogError> {
+    pub fn seen(view: &View) -> Result<EndpointAddressTable, CatalogError> {
         // Read the port claims before the endpoints: an endpoint created in between has a newer claim, so a stale table's write
         // conflicts.
-        Ok(PortTable {
+        Ok(EndpointAddressTable {
             claims: view.table()?,
             endpoints: view.table()?,
         })
@@ -85,7 +85,7 @@ mod tests {
     use crate::endpoint::EndpointProtocol;
 
     /// A transaction that creates an endpoint with this port, based on the possibly stale `table`.
-    fn endpoint(table: &PortTable, id: &str, port: u16) -> Option<Txn> {
+    fn endpoint(table: &EndpointAddressTable, id: &str, port: u16) -> Option<Txn> {
         let endpoint = Endpoint {
             at: port.into(),
             targets: Vec::new(),
@@ -101,7 +101,7 @@ mod tests {
     #[tokio::test]
     async fn of_two_that_choose_a_port_at_the_same_time_one_gets_it() {
         let catalog = Catalog::in_memory();
-        let seen = PortTable::read(&catalog).await.unwrap();
+        let seen = EndpointAddressTable::read(&catalog).await.unwrap();
         let one = endpoint(&seen, "rds:one", 5432).unwrap();
         let two = endpoint(&seen, "rds:two", 5432).unwrap();
         let other = endpoint(&seen, "rds:three", 5433).unwrap();
@@ -109,12 +109,12 @@ mod tests {
         let second = catalog.commit(two).await;
         assert!(matches!(second, Err(CatalogError::Conflict { .. })));
         catalog.commit(other).await.unwrap();
-        let seen = PortTable::seen(catalog.view()).unwrap();
+        let seen = EndpointAddressTable::seen(catalog.view()).unwrap();
         assert!(endpoint(&seen, "rds:two", 5432).is_none());
         // The port is free again once its endpoint is deleted.
         let gone = Txn::new().discard::<Endpoint>("rds:one");
         catalog.commit(gone).await.unwrap();
-        let seen = PortTable::read(&catalog).await.unwrap();
+        let seen = EndpointAddressTable::read(&catalog).await.unwrap();
         let two = endpoint(&seen, "rds:two", 5432).unwrap();
         catalog.commit(two).await.unwrap();
     }

@@ -13,9 +13,9 @@ const PORTS_MAX: usize = 64;
 
 /// The addresses of a node's newest engines, oldest first.
 #[derive(Debug, Default)]
-pub struct RecentPorts(watch::Sender<VecDeque<SocketAddr>>);
+pub struct RecentEnginePorts(watch::Sender<VecDeque<SocketAddr>>);
 
-impl RecentPorts {
+impl RecentEnginePorts {
     /// Records that an engine is about to listen at `address`.
     pub fn add(&self, address: SocketAddr) {
         self.0.send_modify(|ports| {

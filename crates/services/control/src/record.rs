@@ -26,7 +26,7 @@ pub trait Record: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
         None
     }
 
-    /// Values other than its id under which a [`CatalogTableCache`](crate::CatalogTableCache) finds this record.
+    /// Values other than its id under which a [`DecodedTableCache`](crate::DecodedTableCache) finds this record.
     fn index_keys(&self) -> Vec<&str> {
         Vec::new()
     }
@@ -50,20 +50,20 @@ pub fn key_of<R: Record>(id: &str) -> String {
 }
 
 #[derive(Serialize)]
-struct RecordEnvelopeOut<'a, R> {
+struct SerializableEnvelope<'a, R> {
     v: u32,
     r: &'a R,
 }
 
 #[derive(Deserialize)]
-struct RecordEnvelopeIn {
+struct DeserializedEnvelope {
     v: u32,
     r: Value,
 }
 
 /// The stored form of a record.
 pub(crate) fn encode<R: Record>(record: &R) -> Bytes {
-    let encoded = serde_json::to_vec(&RecordEnvelopeOut {
+    let encoded = serde_json::to_vec(&SerializableEnvelope {
         v: R::VERSION,
         r: record,
     });
@@ -81,7 +81,7 @@ pub(crate) fn decode<R: Record>(key: &str, bytes: &[u8]) -> Result<R, CatalogErr
         key: key.to_owned(),
         why,
     };
-    let envelope: RecordEnvelopeIn =
+    let envelope: DeserializedEnvelope =
         serde_json::from_slice(bytes).map_err(|e| unreadable(e.to_string()))?;
     let value = match envelope.v {
         v if v == R::VERSION => envelope.r,

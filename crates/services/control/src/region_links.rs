@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
 use quorate_base::{RegionName, Revision};
-use quorate_region::transport::{RpcClient, RpcError, RpcPeer, RpcRouter};
-use quorate_region::{IdentityError, NodeInfo, ProcessIdentity};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcError, RpcRouter};
+use quorate_region::{IdentityError, NodeContactInfo, ProcessIdentity};
 
-use crate::{CatalogError, CatalogTableCache, NodeRecord, Record, StoredRecord, View};
+use crate::{CatalogError, DecodedTableCache, NodeRecord, Record, StoredRecord, View};
 
 /// The RPC method that returns once the node's catalog view has reached a given revision.
 const SEEN: &str = "links.seen";
@@ -41,7 +41,7 @@ impl Record for RegionLink {
 
 /// Why another region has not answered.
 #[derive(Debug, thiserror::Error)]
-pub enum LinkError {
+pub enum RegionLinkError {
     /// This region has no link to the other region.
     #[error("there is no link to {0}")]
     Missing(RegionName),
@@ -65,23 +65,23 @@ pub enum LinkError {
 struct LinkedRegionClient {
     token: String,
     caller: RpcClient,
-    nodes: Vec<NodeInfo>,
+    nodes: Vec<NodeContactInfo>,
     /// An index into `nodes`, which advances when the current node fails to respond.
     turn: AtomicUsize,
 }
 
 /// One process's calls to other regions.
-pub struct RegionLinks {
+pub struct CrossRegionCaller {
     view: View,
-    records: Mutex<CatalogTableCache<RegionLink>>,
+    records: Mutex<DecodedTableCache<RegionLink>>,
     neighbours: Mutex<BTreeMap<RegionName, Arc<LinkedRegionClient>>>,
 }
 
-impl RegionLinks {
+impl CrossRegionCaller {
     /// Creates a client for the links in this catalog view.
     #[must_use]
-    pub fn new(view: View) -> Arc<RegionLinks> {
-        Arc::new(RegionLinks {
+    pub fn new(view: View) -> Arc<CrossRegionCaller> {
+        Arc::new(CrossRegionCaller {
             view,
             records: Mutex::default(),
             neighbours: Mutex::default(),
@@ -136,17 +136,17 @@ impl RegionLinks {
         to: &RegionName,
         method: &'static str,
         question: &Q,
-    ) -> Result<A, LinkError> {
+    ) -> Result<A, RegionLinkError> {
         let link = self
             .link(to)?
-            .ok_or_else(|| LinkError::Missing(to.clone()))?;
+            .ok_or_else(|| RegionLinkError::Missing(to.clone()))?;
         let token = link
             .record
             .token
             .as_ref()
-            .ok_or_else(|| LinkError::GivenUp(to.clone()))?;
+            .ok_or_else(|| RegionLinkError::GivenUp(to.clone()))?;
         if link.record.is_cut {
-            return Err(LinkError::Cut(to.clone()));
+            return Err(RegionLinkError::Cut(to.clone()));
         }
         let LinkedRegionClient {
             caller,
@@ -156,7 +156,7 @@ impl RegionLinks {
         } = &*self.neighbour(to, token)?;
         travel(link.record.delay_ms).await;
         let first = turn.load(Ordering::Relaxed);
-        let mut failed = LinkError::Missing(to.clone());
+        let mut failed = RegionLinkError::Missing(to.clone());
         for at in first..first + nodes.len() {
             let node = &nodes[at % nodes.len()];
             match caller
@@ -170,7 +170,7 @@ impl RegionLinks {
                 Err(error) => failed = error.into(),
             }
             turn.fetch_max(at + 1, Ordering::Relaxed);
-            if !matches!(failed, LinkError::Call(RpcError::Unreachable { .. })) {
+            if !matches!(failed, RegionLinkError::Call(RpcError::Unreachable { .. })) {
                 break;
             }
         }
@@ -190,17 +190,20 @@ impl RegionLinks {
     {
         let links = self.clone();
         router.offer_to_neighbours(method);
-        router.on(method, move |requester: RpcPeer, question| {
-            let begun = requester
-                .neighbour()
-                .map(|from| (links.link(from), handle(from.clone(), question)));
-            async move {
-                let (back, answer) = begun.ok_or("only other regions may send this request")?;
-                let back = back.map_err(|error| error.to_string())?;
-                // Return the injected delay for the caller to sleep, so that it does not count against the RPC's timeout.
-                Ok((back.map_or(0, |link| link.record.delay_ms), answer.await))
-            }
-        });
+        router.on(
+            method,
+            move |requester: AuthenticatedRpcCaller, question| {
+                let begun = requester
+                    .neighbour()
+                    .map(|from| (links.link(from), handle(from.clone(), question)));
+                async move {
+                    let (back, answer) = begun.ok_or("only other regions may send this request")?;
+                    let back = back.map_err(|error| error.to_string())?;
+                    // Return the injected delay for the caller to sleep, so that it does not count against the RPC's timeout.
+                    Ok((back.map_or(0, |link| link.record.delay_ms), answer.await))
+                }
+            },
+        );
     }
 
     /// Registers the node's RPC handler that returns once its catalog view has reached a revision, for `wait_until_seen`.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::task::AbortHandle;
 
 use quorate_base::Revision;
-use quorate_consensus::Voter;
+use quorate_consensus::VoterContact;
 use quorate_region::transport::RpcClient;
 
 use crate::catalog::{BoxedFuture, Catalog, CatalogBackend};
@@ -40,7 +40,7 @@ impl RemoteCatalog {
     /// Creates a catalog client that watches these voters, and keeps a local copy of their catalog. Must run within a tokio
     /// runtime.
     #[must_use]
-    pub fn follow(voters: Vec<Voter>, caller: Arc<RpcClient>) -> Arc<RemoteCatalog> {
+    pub fn follow(voters: Vec<VoterContact>, caller: Arc<RpcClient>) -> Arc<RemoteCatalog> {
         let view = View::default();
         let leader = Arc::new(CatalogLeaderClient::new(caller, voters));
         let watchers = leader
@@ -112,7 +112,7 @@ impl CatalogBackend for RemoteCatalog {
     }
 }
 
-async fn watch_voter(caller: Arc<RpcClient>, voter: Voter, view: View) {
+async fn watch_voter(caller: Arc<RpcClient>, voter: VoterContact, view: View) {
     let mut first_pauses = FIRST_PAUSES.iter();
     loop {
         let since = view.revision();

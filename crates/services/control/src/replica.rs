@@ -9,8 +9,10 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use quorate_base::{NodeId, Revision};
-use quorate_consensus::{GroupConfig, GroupError, Leadership, RaftGroup, Voter, voter_id};
-use quorate_region::transport::{RpcClient, RpcPeer, RpcRouter};
+use quorate_consensus::{
+    GroupError, LeadershipStatus, RaftVoterConfig, SingleGroupVoter, VoterContact, voter_id,
+};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
 use crate::catalog::{BoxedFuture, Catalog, CatalogBackend};
 use crate::config::{CATALOG_TIMEOUT, LeaseConfig, VOTER_TIMEOUT, WATCH_WAIT};
@@ -45,7 +47,7 @@ impl ControllerWakeState {
 /// One Raft voter's replica of the catalog.
 pub struct CatalogReplica {
     own: NodeId,
-    group: RaftGroup,
+    group: SingleGroupVoter,
     machine: Arc<CatalogStateMachine>,
     leader: CatalogLeaderClient,
     lease: LeaseConfig,
@@ -64,10 +66,10 @@ impl CatalogReplica {
     /// # Errors
     /// `Unavailable` when the log cannot be read.
     pub fn open<'a>(
-        own: &'a Voter,
-        voters: Vec<Voter>,
+        own: &'a VoterContact,
+        voters: Vec<VoterContact>,
         folder: &'a Path,
-        timing: &'a GroupConfig,
+        timing: &'a RaftVoterConfig,
         lease: LeaseConfig,
         caller: Arc<RpcClient>,
     ) -> BoxedFuture<'a, Result<Arc<CatalogReplica>, CatalogError>> {
@@ -75,7 +77,7 @@ impl CatalogReplica {
             let machine = Arc::new(CatalogStateMachine::default());
             // Give Raft its own connections, so that its heartbeats do not queue behind Aurora's pages and DynamoDB's items.
             let for_raft = Arc::new(caller.separate());
-            let group = RaftGroup::open(own.id(), timing, folder, for_raft, machine.clone())
+            let group = SingleGroupVoter::open(own.id(), timing, folder, for_raft, machine.clone())
                 .await
                 .map_err(unavailable)?;
             Ok(Arc::new(CatalogReplica {
@@ -114,32 +116,38 @@ impl CatalogReplica {
     pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         self.group.route(router);
         let replica = self.clone();
-        router.on(COMMIT, move |_: RpcPeer, txn: Txn| {
+        router.on(COMMIT, move |_: AuthenticatedRpcCaller, txn: Txn| {
             let replica = replica.clone();
             async move { Ok(replica.commit_here(&txn).await) }
         });
         let replica = self.clone();
-        router.on(BARRIER, move |_: RpcPeer, (): ()| {
+        router.on(BARRIER, move |_: AuthenticatedRpcCaller, (): ()| {
             let replica = replica.clone();
             async move { Ok(replica.barrier_here().await) }
         });
         let replica = self.clone();
-        router.on(WATCH, move |_: RpcPeer, question: WatchRequest| {
-            let replica = replica.clone();
-            async move { Ok(replica.watch_here(&question).await) }
-        });
+        router.on(
+            WATCH,
+            move |_: AuthenticatedRpcCaller, question: WatchRequest| {
+                let replica = replica.clone();
+                async move { Ok(replica.watch_here(&question).await) }
+            },
+        );
         let replica = self.clone();
-        router.on(RENEW, move |who: RpcPeer, question: LeaseRenewalRequest| {
-            let replica = replica.clone();
-            async move {
-                if !who.is_node(&question.node) {
-                    return Err(format!("you are not {}", question.node));
+        router.on(
+            RENEW,
+            move |who: AuthenticatedRpcCaller, question: LeaseRenewalRequest| {
+                let replica = replica.clone();
+                async move {
+                    if !who.is_node(&question.node) {
+                        return Err(format!("you are not {}", question.node));
+                    }
+                    Ok(replica.renew_here(question).await)
                 }
-                Ok(replica.renew_here(question).await)
-            }
-        });
+            },
+        );
         let replica = self.clone();
-        router.on(SESSIONS, move |_: RpcPeer, (): ()| {
+        router.on(SESSIONS, move |_: AuthenticatedRpcCaller, (): ()| {
             let replica = replica.clone();
             async move { Ok(replica.sessions_here().await) }
         });
@@ -147,7 +155,7 @@ impl CatalogReplica {
 
     /// Watches leadership changes.
     #[must_use]
-    pub fn watch_leadership(&self) -> watch::Receiver<Leadership> {
+    pub fn watch_leadership(&self) -> watch::Receiver<LeadershipStatus> {
         self.group.watch_leadership()
     }
 
@@ -344,7 +352,7 @@ impl CatalogReplica {
         }
     }
 
-    fn is_catching_up(&self, leadership: &Leadership) -> bool {
+    fn is_catching_up(&self, leadership: &LeadershipStatus) -> bool {
         leadership.own && self.caught_up_in.load(Ordering::Acquire) < leadership.term
     }
 
@@ -402,7 +410,7 @@ impl CatalogReplica {
     /// Calls `work` with the table of nodes' sessions for the current term, which starts empty. None when this voter does not lead.
     fn with_table<T>(
         &self,
-        leadership: &Leadership,
+        leadership: &LeadershipStatus,
         work: impl FnOnce(&mut SessionTable) -> T,
     ) -> Option<T> {
         if !leadership.own {

@@ -4,16 +4,16 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 
 use quorate_base::Revision;
-use quorate_consensus::StateMachine;
+use quorate_consensus::InMemoryStateMachine;
 
 use crate::messages::WatchResponse;
-use crate::store::{CatalogStore, KeyChange, TxnOutcome};
+use crate::store::{CatalogKeyValueMap, KeyChange, TxnOutcome};
 use crate::txn::Txn;
 use crate::view::View;
 
 /// The number of changes kept for watches. A watcher that lags further gets the whole catalog.
 const CHANGES_KEPT_MAX: usize = 4_096;
-/// Version of the snapshot's encoding: postcard of `CatalogStore`.
+/// Version of the snapshot's encoding: postcard of `CatalogKeyValueMap`.
 const SNAPSHOT_FORMAT: u8 = 1;
 
 /// A voter's copy of the catalog.
@@ -71,7 +71,7 @@ impl CatalogStateMachine {
     }
 }
 
-impl StateMachine for CatalogStateMachine {
+impl InMemoryStateMachine for CatalogStateMachine {
     fn apply(&self, index: u64, command: &[u8]) -> Vec<u8> {
         let revision = Revision(index);
         let outcome = match postcard::from_bytes::<Txn>(command) {
@@ -98,7 +98,7 @@ impl StateMachine for CatalogStateMachine {
     }
 
     fn restore(&self, snapshot: &[u8]) -> Result<(), String> {
-        let store: CatalogStore = match snapshot.split_first() {
+        let store: CatalogKeyValueMap = match snapshot.split_first() {
             Some((&SNAPSHOT_FORMAT, rest)) => {
                 postcard::from_bytes(rest).map_err(|e| e.to_string())?
             }

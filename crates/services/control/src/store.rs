@@ -105,12 +105,12 @@ pub struct KeyChange {
 
 /// The whole catalog at a revision.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CatalogStore {
+pub struct CatalogKeyValueMap {
     revision: Revision,
     entries: BTreeMap<String, CatalogEntry>,
 }
 
-impl CatalogStore {
+impl CatalogKeyValueMap {
     /// The revision of the newest change that this copy of the catalog contains.
     #[must_use]
     pub fn revision(&self) -> Revision {

@@ -13,7 +13,7 @@ use crate::view::View;
 
 /// All records of a table as a catalog view held them at the last refresh. A refresh decodes only what has changed.
 #[derive(Debug, Clone)]
-pub struct CatalogTableCache<R> {
+pub struct DecodedTableCache<R> {
     records: BTreeMap<String, Arc<StoredRecord<R>>>,
     /// The secondary index: record ids by each of their [`Record::index_keys`].
     index: BTreeMap<String, BTreeSet<String>>,
@@ -21,9 +21,9 @@ pub struct CatalogTableCache<R> {
     seen: Option<Revision>,
 }
 
-impl<R> Default for CatalogTableCache<R> {
-    fn default() -> CatalogTableCache<R> {
-        CatalogTableCache {
+impl<R> Default for DecodedTableCache<R> {
+    fn default() -> DecodedTableCache<R> {
+        DecodedTableCache {
             records: BTreeMap::new(),
             index: BTreeMap::new(),
             seen: None,
@@ -31,7 +31,7 @@ impl<R> Default for CatalogTableCache<R> {
     }
 }
 
-impl<R: Record> CatalogTableCache<R> {
+impl<R: Record> DecodedTableCache<R> {
     /// Updates the mirror from the catalog view. Returns whether anything changed.
     ///
     /// # Errors
@@ -45,7 +45,7 @@ impl<R: Record> CatalogTableCache<R> {
     /// Updates this cached table from the catalog view. `on_change` gets the old and the new version of each record that changed.
     ///
     /// # Errors
-    /// As [`CatalogTableCache::refresh`].
+    /// As [`DecodedTableCache::refresh`].
     pub fn refresh_with(
         &mut self,
         view: &View,
@@ -205,7 +205,7 @@ mod tests {
         let catalog = Catalog::in_memory();
         put(&catalog, "a", "red").await;
         put(&catalog, "b", "blue").await;
-        let mut mirror = CatalogTableCache::<TestColourRecord>::default();
+        let mut mirror = DecodedTableCache::<TestColourRecord>::default();
         assert!(mirror.refresh(catalog.view()).unwrap());
         let kept = mirror.shared("a").unwrap();
         assert!(!mirror.refresh(catalog.view()).unwrap());
@@ -222,7 +222,7 @@ mod tests {
     #[tokio::test]
     async fn a_table_and_its_index_follow_the_catalog_also_beyond_the_change_log() {
         let catalog = Catalog::in_memory();
-        let ids = |table: &CatalogTableCache<TestColourRecord>, colour| -> Vec<String> {
+        let ids = |table: &DecodedTableCache<TestColourRecord>, colour| -> Vec<String> {
             table
                 .indexed(colour)
                 .map(|stored| stored.id.clone())

@@ -9,19 +9,19 @@ use tokio::sync::watch;
 use quorate_base::Revision;
 
 use crate::catalog::{list_from, read_from};
-use crate::change_log::{ChangeLog, ChangedKeys};
+use crate::change_log::{ChangedKeyLog, ChangedKeys};
 use crate::error::CatalogError;
 use crate::record::{Record, StoredRecord, key_of};
-use crate::store::{CatalogEntry, CatalogStore, KeyChange, TxnOutcome};
-use crate::table_cache::CatalogTableCache;
+use crate::store::{CatalogEntry, CatalogKeyValueMap, KeyChange, TxnOutcome};
+use crate::table_cache::DecodedTableCache;
 use crate::txn::Txn;
 use crate::watchers::KeyWatchers;
 
 /// A shared copy of the catalog, with change notifications. Cheap to clone.
 #[derive(Clone)]
 pub struct View {
-    state: Arc<RwLock<(CatalogStore, ChangeLog)>>,
-    /// The cache of decoded tables: an `Arc<CatalogTableCache<R>>` for each record type `R` that [`View::table`] was called with.
+    state: Arc<RwLock<(CatalogKeyValueMap, ChangedKeyLog)>>,
+    /// The cache of decoded tables: an `Arc<DecodedTableCache<R>>` for each record type `R` that [`View::table`] was called with.
     tables: Arc<Mutex<HashMap<TypeId, Box<dyn Any + Send>>>>,
     wakeup: watch::Sender<Revision>,
     watchers: Arc<KeyWatchers>,
@@ -62,12 +62,12 @@ impl View {
     ///
     /// # Panics
     /// When a holder of the lock has panicked.
-    pub fn table<R: Record>(&self) -> Result<Arc<CatalogTableCache<R>>, CatalogError> {
+    pub fn table<R: Record>(&self) -> Result<Arc<DecodedTableCache<R>>, CatalogError> {
         let mut tables = self.tables.lock().expect("no holder of the lock panics");
         let kept = tables
             .entry(TypeId::of::<R>())
-            .or_insert_with(|| Box::new(Arc::<CatalogTableCache<R>>::default()));
-        let table: &mut Arc<CatalogTableCache<R>> =
+            .or_insert_with(|| Box::new(Arc::<DecodedTableCache<R>>::default()));
+        let table: &mut Arc<DecodedTableCache<R>> =
             kept.downcast_mut().expect("it is kept by its type");
         // A snapshot that somebody still holds is copied only if it has to change.
         if Arc::strong_count(table) == 1 || table.is_stale(self) {
@@ -168,7 +168,7 @@ impl View {
     /// The newest change that the catalog view holds.
     #[must_use]
     pub fn revision(&self) -> Revision {
-        self.with(CatalogStore::revision)
+        self.with(CatalogKeyValueMap::revision)
     }
 
     /// A receiver that changes with each change of the catalog. Mark it seen *before* reading.
@@ -192,8 +192,8 @@ impl View {
 
     /// A copy of the whole store.
     #[must_use]
-    pub fn snapshot(&self) -> CatalogStore {
-        self.with(CatalogStore::clone)
+    pub fn snapshot(&self) -> CatalogKeyValueMap {
+        self.with(CatalogKeyValueMap::clone)
     }
 
     /// Applies a transaction; `note` is given its changes before anybody can see them.
@@ -228,10 +228,10 @@ impl View {
     }
 
     /// Replaces the view with a full catalog, unless that is older.
-    pub(crate) fn replace(&self, with: CatalogStore) {
+    pub(crate) fn replace(&self, with: CatalogKeyValueMap) {
         self.change(|store, log| {
             if with.revision() > store.revision() {
-                *log = ChangeLog::starting_at(with.revision());
+                *log = ChangedKeyLog::starting_at(with.revision());
                 *store = with;
                 self.watchers.notify_all();
             }
@@ -239,16 +239,19 @@ impl View {
     }
 
     /// Calls `read` on the catalog view's store, without copying it.
-    pub(crate) fn with<T>(&self, read: impl FnOnce(&CatalogStore) -> T) -> T {
+    pub(crate) fn with<T>(&self, read: impl FnOnce(&CatalogKeyValueMap) -> T) -> T {
         self.with_log(|store, _| read(store))
     }
 
-    pub(crate) fn with_log<T>(&self, read: impl FnOnce(&CatalogStore, &ChangeLog) -> T) -> T {
+    pub(crate) fn with_log<T>(
+        &self,
+        read: impl FnOnce(&CatalogKeyValueMap, &ChangedKeyLog) -> T,
+    ) -> T {
         let (store, log) = &*self.state.read().expect("no holder of the lock panics");
         read(store, log)
     }
 
-    fn change<T>(&self, write: impl FnOnce(&mut CatalogStore, &mut ChangeLog) -> T) -> T {
+    fn change<T>(&self, write: impl FnOnce(&mut CatalogKeyValueMap, &mut ChangedKeyLog) -> T) -> T {
         let (result, revision) = {
             let (store, log) = &mut *self.state.write().expect("no holder of the lock panics");
             (write(store, log), store.revision())

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::{NodeId, RegionName};
-use quorate_consensus::{GroupConfig, Voter};
+use quorate_consensus::{RaftVoterConfig, VoterContact};
 use quorate_control::{
-    Catalog, CatalogError, CatalogReplica, Lease, LeaseConfig, NodeRecord, Record, RemoteCatalog,
-    Txn,
+    Catalog, CatalogError, CatalogReplica, LeaseConfig, NodeLeaseHandle, NodeRecord, Record,
+    RemoteCatalog, Txn,
 };
 use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
-use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap};
+use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
 
@@ -46,28 +46,28 @@ struct RunningVoter {
 struct CatalogTestCluster {
     folder: tempfile::TempDir,
     ca: CertificateAuthority,
-    map: RegionMap,
-    timing: GroupConfig,
+    map: InitialRegionLayout,
+    timing: RaftVoterConfig,
     running: Vec<Option<RunningVoter>>,
 }
 
 impl CatalogTestCluster {
     async fn start() -> CatalogTestCluster {
-        CatalogTestCluster::start_with(GroupConfig::default()).await
+        CatalogTestCluster::start_with(RaftVoterConfig::default()).await
     }
 
-    async fn start_with(timing: GroupConfig) -> CatalogTestCluster {
+    async fn start_with(timing: RaftVoterConfig) -> CatalogTestCluster {
         let region: RegionName = "us-east-1".parse().unwrap();
         let nodes = ['a', 'b', 'c'].map(|letter| {
             let address = quorate_base::reserve_loopback_port().unwrap();
-            NodeInfo {
+            NodeContactInfo {
                 id: region.zone(letter).node(1),
                 address,
                 voter: true,
             }
         });
         let ca = CertificateAuthority::create(&region).unwrap();
-        let map = RegionMap {
+        let map = InitialRegionLayout {
             region,
             nodes: nodes.into(),
         };
@@ -85,10 +85,10 @@ impl CatalogTestCluster {
         world
     }
 
-    fn voters(&self) -> Vec<Voter> {
+    fn voters(&self) -> Vec<VoterContact> {
         self.map
             .voters()
-            .map(|n| Voter {
+            .map(|n| VoterContact {
                 node: n.id.clone(),
                 address: n.address,
             })
@@ -419,7 +419,7 @@ async fn a_node_that_falls_silent_loses_its_session() {
     let identity = ProcessIdentity::for_node(&world.ca, &world.map, &node).unwrap();
     let caller = Arc::new(RpcClient::new(&identity).unwrap());
     let remote = RemoteCatalog::follow(world.voters(), caller.clone());
-    let lease = Lease::new(LeaseConfig {
+    let lease = NodeLeaseHandle::new(LeaseConfig {
         lease_ms: 1_000,
         margin_ms: 100,
     });
@@ -488,10 +488,10 @@ async fn records_of_an_older_version_are_brought_forward() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_leader_is_succeeded_before_its_silence_would_allow_it() {
-    let mut world = CatalogTestCluster::start_with(GroupConfig {
+    let mut world = CatalogTestCluster::start_with(RaftVoterConfig {
         election_ms_min: 3_000,
         election_ms_max: 3_100,
-        ..GroupConfig::default()
+        ..RaftVoterConfig::default()
     })
     .await;
     let leader = world.leader().await;

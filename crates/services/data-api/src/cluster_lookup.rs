@@ -6,9 +6,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 pub use quorate_sql_lexer::Dialect;
-use quorate_wire::access::RequiredPermission;
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::call_permissions::RequiredPermission;
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::AuthenticatedApiCall;
 
 use crate::error::DataApiError;
 
@@ -25,26 +25,26 @@ pub struct WriterConnectionInfo {
 
 /// The Data API's lookups of clusters and secrets, in the region of each call.
 #[async_trait]
-pub trait ClusterLookup: Send + Sync {
+pub trait DataApiLookups: Send + Sync {
     /// Whether these lookups serve the console's query page. That page reaches every SQL database, and can log in without a secret.
     fn is_for_console(&self) -> bool;
 
     /// The writer of the cluster with this ARN, if the cluster has the Data API.
     async fn writer(
         &self,
-        call: &VerifiedCall,
+        call: &AuthenticatedApiCall,
         arn: &str,
     ) -> Result<WriterConnectionInfo, DataApiError>;
 
     /// The permissions needed for `action` on a cluster, and to read a secret's value.
     async fn needs(
         &self,
-        call: &VerifiedCall,
+        call: &AuthenticatedApiCall,
         action: String,
         cluster: &str,
         secret: &str,
-    ) -> Result<Vec<RequiredPermission>, FrontDoorError>;
+    ) -> Result<Vec<RequiredPermission>, ApiListenerError>;
 
     /// The current text of the secret with this ARN.
-    async fn secret(&self, call: &VerifiedCall, arn: &str) -> Result<String, DataApiError>;
+    async fn secret(&self, call: &AuthenticatedApiCall, arn: &str) -> Result<String, DataApiError>;
 }

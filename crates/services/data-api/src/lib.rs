@@ -10,12 +10,12 @@ mod error;
 mod mysql;
 mod placeholders;
 mod postgres;
-mod records;
 mod request;
 mod service;
 mod session;
 mod session_pool;
+mod statement_result;
 
-pub use cluster_lookup::{ClusterLookup, Dialect, WriterConnectionInfo};
+pub use cluster_lookup::{DataApiLookups, Dialect, WriterConnectionInfo};
 pub use error::DataApiError;
-pub use service::DataService;
+pub use service::DataApiService;

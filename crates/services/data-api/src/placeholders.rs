@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use quorate_sql_lexer::{TokenKind, Tokens};
+use quorate_sql_lexer::{SqlTokenIterator, TokenKind};
 
 use crate::cluster_lookup::Dialect;
 use crate::error::DataApiError;
@@ -28,7 +28,7 @@ impl RewrittenStatement {
         let mut before = "";
         let mut depth = 0;
         let mut writes = false;
-        let mut tokens = Tokens::new(sql.as_bytes(), dialect);
+        let mut tokens = SqlTokenIterator::new(sql.as_bytes(), dialect);
         while let Some(length) = next_length(&mut tokens) {
             let (token, after) = rest.split_at(length);
             // A colon directly after a word is no parameter: it belongs to an array slice, or to a label.
@@ -84,7 +84,7 @@ fn is_word(c: char) -> bool {
 }
 
 /// The length of the next token, where `::` and a colon with its word each count as one.
-fn next_length(tokens: &mut Tokens<'_>) -> Option<usize> {
+fn next_length(tokens: &mut SqlTokenIterator<'_>) -> Option<usize> {
     let token = tokens.next()?;
     let is_joined = token.raw == b":"
         && tokens

@@ -9,18 +9,20 @@ use http::{HeaderValue, Method, Response};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use quorate_wire::access::{self, AuditCategory, ContextDepth, RequiredPermissions};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::protocol::Protocol;
-use quorate_wire::service::{ApiResponseFuture, AwsService, VerifiedCall};
+use quorate_wire::call_permissions::{
+    self, AuditCategory, PermissionsFuture, RequiredContextLevel,
+};
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::protocol::AwsWireProtocol;
+use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 
-use crate::cluster_lookup::ClusterLookup;
+use crate::cluster_lookup::DataApiLookups;
 use crate::error::DataApiError;
 use crate::placeholders::RewrittenStatement;
-use crate::records::joined;
 use crate::request::DataApiRequest;
-use crate::session::{DatabaseLogin, SessionCommand};
+use crate::session::{DatabaseLogin, SessionControlCommand};
 use crate::session_pool::{PooledSession, SessionPool};
+use crate::statement_result::joined;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(45);
 /// The timeout for a statement with `continueAfterTimeout`.
@@ -40,7 +42,7 @@ fn name_of(path: &str) -> String {
 }
 
 impl DataApiOperation {
-    fn of(call: &VerifiedCall) -> Option<DataApiOperation> {
+    fn of(call: &AuthenticatedApiCall) -> Option<DataApiOperation> {
         let path = call
             .target
             .strip_prefix('/')
@@ -61,22 +63,22 @@ impl DataApiOperation {
 }
 
 /// The Data API of all regions that a gateway serves.
-pub struct DataService {
-    directory: Box<dyn ClusterLookup>,
+pub struct DataApiService {
+    directory: Box<dyn DataApiLookups>,
     sessions: Arc<SessionPool>,
 }
 
-impl DataService {
+impl DataApiService {
     /// Starts the task that ends idle sessions.
     #[must_use]
-    pub fn start(directory: Box<dyn ClusterLookup>) -> DataService {
-        DataService {
+    pub fn start(directory: Box<dyn DataApiLookups>) -> DataApiService {
+        DataApiService {
             directory,
             sessions: SessionPool::start(),
         }
     }
 
-    async fn answer(&self, call: &VerifiedCall) -> Result<String, DataApiError> {
+    async fn answer(&self, call: &AuthenticatedApiCall) -> Result<String, DataApiError> {
         let operation = DataApiOperation::of(call).ok_or_else(|| {
             DataApiError::BadRequest(format!(
                 "{} {:.64} is not offered.",
@@ -172,15 +174,15 @@ async fn run(
         }
         DataApiOperation::Batch => return run_batch(held, &statement, request).await,
         DataApiOperation::Begin => (
-            SessionCommand::Begin,
+            SessionControlCommand::Begin,
             json!({ "transactionId": request.transaction_id }),
         ),
         DataApiOperation::Commit => (
-            SessionCommand::Commit,
+            SessionControlCommand::Commit,
             json!({ "transactionStatus": "Transaction Committed" }),
         ),
         DataApiOperation::Rollback => (
-            SessionCommand::Rollback,
+            SessionControlCommand::Rollback,
             json!({ "transactionStatus": "Rollback Complete" }),
         ),
     };
@@ -197,7 +199,7 @@ async fn run_batch(
     let session = &mut held.session;
     let is_alone = request.transaction_id.is_empty();
     if is_alone {
-        session.step(SessionCommand::Begin).await?;
+        session.step(SessionControlCommand::Begin).await?;
     }
     let mut results = Vec::new();
     for set in &request.parameter_sets {
@@ -210,7 +212,7 @@ async fn run_batch(
         );
     }
     if is_alone {
-        session.step(SessionCommand::Commit).await?;
+        session.step(SessionControlCommand::Commit).await?;
     }
     Ok(format!(
         r#"{{"updateResults":[{}]}}"#,
@@ -218,7 +220,7 @@ async fn run_batch(
     ))
 }
 
-impl AwsService for DataService {
+impl AwsService for DataApiService {
     fn signing_name(&self) -> &'static str {
         if self.directory.is_for_console() {
             "sql"
@@ -227,13 +229,20 @@ impl AwsService for DataService {
         }
     }
 
-    fn operation(&self, call: &VerifiedCall) -> Option<access::ApiOperation> {
+    fn operation(&self, call: &AuthenticatedApiCall) -> Option<call_permissions::AuditedOperation> {
         DataApiOperation::of(call).map(|_| {
-            access::ApiOperation::new(&name_of(&call.target[1..]), AuditCategory::DataChange)
+            call_permissions::AuditedOperation::new(
+                &name_of(&call.target[1..]),
+                AuditCategory::DataChange,
+            )
         })
     }
 
-    fn needs<'a>(&'a self, call: &'a VerifiedCall, _: ContextDepth) -> RequiredPermissions<'a> {
+    fn needs<'a>(
+        &'a self,
+        call: &'a AuthenticatedApiCall,
+        _: RequiredContextLevel,
+    ) -> PermissionsFuture<'a> {
         Box::pin(async {
             let Some(operation) = self.operation(call) else {
                 return Ok(Vec::new());
@@ -246,7 +255,7 @@ impl AwsService for DataService {
         })
     }
 
-    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
+    fn call(&self, call: AuthenticatedApiCall) -> ApiResponseFuture<'_> {
         Box::pin(async move {
             let mut response = match self.answer(&call).await {
                 Ok(members) => Response::new(members.into()),
@@ -259,8 +268,8 @@ impl AwsService for DataService {
         })
     }
 
-    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
-        Protocol::Json.error(request_id, error)
+    fn refuse(&self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+        AwsWireProtocol::Json.error(request_id, error)
     }
 }
 
@@ -275,7 +284,7 @@ mod tests {
         let (sessions, held, transcript) = scripted();
         let request = || serde_json::from_value::<DataApiRequest>(body.clone()).unwrap();
         if let Err(refusal) = carry_out(sessions.clone(), held, operation, request()).await {
-            let status = FrontDoorError::from(refusal).status;
+            let status = ApiListenerError::from(refusal).status;
             assert_eq!(status.as_u16(), 400, "SDKs must not retry it");
         }
         let steps = transcript.lock().unwrap().clone();

@@ -5,8 +5,8 @@ use async_trait::async_trait;
 use crate::cluster_lookup::WriterConnectionInfo;
 use crate::error::DataApiError;
 use crate::placeholders::RewrittenStatement;
-use crate::records::StatementResult;
 use crate::request::SqlParameter;
+use crate::statement_result::StatementResult;
 
 /// A transaction is rolled back after this long without a call.
 pub(crate) const IDLE_S: u64 = 180;
@@ -26,7 +26,7 @@ pub(crate) struct DatabaseLogin {
 
 /// A session control command, such as BEGIN or COMMIT, which returns no rows.
 #[derive(Clone, Copy)]
-pub(crate) enum SessionCommand {
+pub(crate) enum SessionControlCommand {
     Begin,
     /// Commits the transaction, and fails if it was rolled back instead.
     Commit,
@@ -45,7 +45,7 @@ pub(crate) trait DatabaseSession: Send {
         parameters: &[&SqlParameter],
     ) -> Result<StatementResult, DataApiError>;
 
-    async fn step(&mut self, step: SessionCommand) -> Result<(), DataApiError>;
+    async fn step(&mut self, step: SessionControlCommand) -> Result<(), DataApiError>;
 
     /// Ends the session, and the statement that it may still run.
     async fn abort(self: Box<Self>, login: &DatabaseLogin) -> Result<(), DataApiError>;

@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout};
 use crate::cluster_lookup::Dialect;
 use crate::error::DataApiError;
 use crate::request::DataApiRequest;
-use crate::session::{DatabaseLogin, DatabaseSession, IDLE_S, SessionCommand};
+use crate::session::{DatabaseLogin, DatabaseSession, IDLE_S, SessionControlCommand};
 use crate::{mysql, postgres};
 
 const SESSIONS_MAX: usize = 500;
@@ -51,7 +51,7 @@ pub(crate) struct SessionPool {
 
 impl PooledSession {
     /// Whether a session control command succeeds within a short timeout. On failure the session is simply not reused.
-    async fn passes(&mut self, step: SessionCommand) -> bool {
+    async fn passes(&mut self, step: SessionControlCommand) -> bool {
         timeout(STEP_TIMEOUT, self.session.step(step)).await == Ok(Ok(()))
     }
 
@@ -109,7 +109,7 @@ impl SessionPool {
         // Test an idle session before reuse: after a failover, a statement on an old session would fail without saying whether it
         // has run.
         if let Some(mut held) = self.take_idle(&login)
-            && held.passes(SessionCommand::Ping).await
+            && held.passes(SessionControlCommand::Ping).await
         {
             return Ok(held);
         }
@@ -137,7 +137,7 @@ impl SessionPool {
 
     /// Returns a session to the pool for reuse.
     pub(crate) async fn release(&self, mut held: PooledSession) {
-        if held.opened.elapsed() < REUSED_FOR && held.passes(SessionCommand::Reset).await {
+        if held.opened.elapsed() < REUSED_FOR && held.passes(SessionControlCommand::Reset).await {
             held.used = Instant::now();
             self.state().idle.push(held);
         }

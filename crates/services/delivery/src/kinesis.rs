@@ -8,7 +8,7 @@ use quorate_metrics::{MetricRecorder, MetricSubject};
 use serde_json::{Value, json};
 
 use crate::backlog::BatchLimits;
-use crate::stream_feed::lane::ShardLane;
+use crate::stream_feed::lane::ShardLaneWorker;
 use crate::stream_feed::{RecordSink, backoff, key_hash};
 
 /// A table's enabled Kinesis streaming destination.
@@ -92,7 +92,7 @@ impl RecordSink for KinesisSink<'_> {
         Some(json!({ "entry": entry, "created": created, "units": units }))
     }
 
-    async fn deliver(&self, lane: ShardLane<'_>, mut records: Vec<Value>) {
+    async fn deliver(&self, lane: ShardLaneWorker<'_>, mut records: Vec<Value>) {
         self.record(
             "ConsumedChangeDataCaptureUnits",
             "Count",

@@ -8,10 +8,10 @@ use quorate_sdk::{ApiError, encode_segment, new_uuid};
 use serde_json::{Value, json};
 
 use crate::backlog::{BatchLimits, listed_bytes};
-use crate::batch::{DeliveryBatch, created_s};
+use crate::batch_retry::{DeliveryBatch, created_s};
 use crate::filter::matches;
 use crate::model::{EventSourceMapping, ShardPosition};
-use crate::stream_feed::lane::ShardLane;
+use crate::stream_feed::lane::ShardLaneWorker;
 use crate::stream_feed::pages::number_of;
 use crate::stream_feed::{RecordSink, StreamFeed, backoff};
 
@@ -48,7 +48,7 @@ impl RecordSink for LambdaSink<'_> {
         .then_some(record)
     }
 
-    async fn deliver(&self, lane: ShardLane<'_>, records: Vec<Value>) {
+    async fn deliver(&self, lane: ShardLaneWorker<'_>, records: Vec<Value>) {
         let batch = DeliveryBatch {
             records: &records,
             attempts: 0,
@@ -67,7 +67,7 @@ impl RecordSink for LambdaSink<'_> {
 }
 
 /// Moves the lane past these records, so that a changed mapping does not repeat them.
-fn pass(lane: ShardLane<'_>, records: &[Value]) {
+fn pass(lane: ShardLaneWorker<'_>, records: &[Value]) {
     if let Some(last) = records.last() {
         lane.advance(ShardPosition::After(number_of(last)));
     }
@@ -92,7 +92,7 @@ impl<'a> LambdaSink<'a> {
         }
     }
 
-    async fn deliver_in_order(&self, lane: ShardLane<'_>, batch: DeliveryBatch<'_>) {
+    async fn deliver_in_order(&self, lane: ShardLaneWorker<'_>, batch: DeliveryBatch<'_>) {
         let mut waiting = vec![batch];
         let mut outages = 0;
         while let Some(mut batch) = waiting.pop() {
@@ -133,7 +133,7 @@ impl<'a> LambdaSink<'a> {
         }
     }
 
-    async fn discard(&self, lane: ShardLane<'_>, batch: DeliveryBatch<'_>, condition: &str) {
+    async fn discard(&self, lane: ShardLaneWorker<'_>, batch: DeliveryBatch<'_>, condition: &str) {
         lane.retry_until_success(|| self.give_up(lane.shard, batch, condition))
             .await;
         pass(lane, batch.records);

@@ -5,11 +5,11 @@
 
 mod api;
 mod backlog;
-mod batch;
+mod batch_retry;
 mod filter;
 mod kinesis;
 mod lambda;
-mod logs;
+mod log_export;
 mod model;
 mod notifications;
 mod region;
@@ -17,9 +17,11 @@ mod stream_feed;
 
 pub use api::EventSourceMappingService;
 pub use kinesis::KinesisDestination;
-pub use logs::{LogEntries, LogExport, LogJobs, LogSource, LogTarget};
+pub use log_export::{
+    LogEntryBatch, LogExport, LogExportDestination, LogExportScheduler, LogExportSource,
+};
 pub use model::last_failure;
 pub use notifications::{
-    EventPublisher, SnsMessage, TopicSubscription, TransactionEvents, publish_events,
+    EventNotificationBackend, RevisionSnsMessages, SnsMessage, TopicSubscription, publish_events,
 };
-pub use region::DeliveryRegion;
+pub use region::DeliveryRegionContext;

@@ -43,10 +43,10 @@ pub struct SnsMessage {
 }
 
 /// The events of one transaction: its revision, and their messages for one subscription.
-pub type TransactionEvents = (Revision, Vec<SnsMessage>);
+pub type RevisionSnsMessages = (Revision, Vec<SnsMessage>);
 
 /// The source of the services' events, and the client that publishes them to topics.
-pub trait EventPublisher: Send + Sync + 'static {
+pub trait EventNotificationBackend: Send + Sync + 'static {
     /// The catalog keys whose changes wake the event publisher.
     fn inputs(&self) -> Vec<String>;
 
@@ -61,7 +61,7 @@ pub trait EventPublisher: Send + Sync + 'static {
         id: &str,
         after: Revision,
         since: UnixMillis,
-    ) -> Result<Option<TransactionEvents>, CatalogError>;
+    ) -> Result<Option<RevisionSnsMessages>, CatalogError>;
 
     /// Whether this gateway has a webhook or a forwarded SNS endpoint for this topic.
     fn reaches(&self, topic: &str) -> bool;
@@ -99,7 +99,7 @@ struct NotificationSender<P> {
 /// Publishes until the future is dropped. Each subscription has a task, so that a slow receiver delays no other.
 pub async fn publish_events(
     catalog: Catalog,
-    publisher: impl EventPublisher,
+    publisher: impl EventNotificationBackend,
     recorder: MetricRecorder,
 ) {
     let sender = Arc::new(NotificationSender {
@@ -126,7 +126,7 @@ pub async fn publish_events(
     }
 }
 
-impl<P: EventPublisher> NotificationSender<P> {
+impl<P: EventNotificationBackend> NotificationSender<P> {
     fn inputs(&self) -> Vec<String> {
         [
             self.publisher.inputs(),
@@ -232,7 +232,7 @@ impl<P: EventPublisher> NotificationSender<P> {
     async fn deliver(
         &self,
         stored: &StoredRecord<SubscriptionCursor>,
-        (revision, messages): TransactionEvents,
+        (revision, messages): RevisionSnsMessages,
         failures: &mut u64,
     ) -> Result<(), CatalogError> {
         let view = self.catalog.view();

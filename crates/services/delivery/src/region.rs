@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_control::{Catalog, CatalogError, Txn, View};
 use quorate_metrics::MetricRecorder;
-use quorate_sdk::{CallerIdentity, Client, LeasedJobs};
+use quorate_sdk::{DelegatedIdentity, LeasedJobs, RegionApiClient};
 
 use crate::kinesis::{KinesisDestination, KinesisSink};
 use crate::lambda::LambdaSink;
@@ -12,11 +12,11 @@ use crate::model::{EventSourceMapping, StreamCheckpoint};
 use crate::stream_feed::StreamFeed;
 
 /// The service's handle on one region.
-pub struct DeliveryRegion {
+pub struct DeliveryRegionContext {
     /// The region's catalog.
     pub catalog: Catalog,
     /// The client for the region's AWS APIs.
-    pub client: Client,
+    pub client: RegionApiClient,
     /// The recorder of the region's delivery metrics.
     pub recorder: MetricRecorder,
     /// Reads the Kinesis destinations from the tables' records.
@@ -25,7 +25,7 @@ pub struct DeliveryRegion {
 
 /// One background job of stream delivery.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DeliveryJob {
+pub enum StreamDeliveryJob {
     /// Delivery for an event source mapping, identified by its UUID. The job lasts through changes, and while the mapping is
     /// disabled: dropping it would leave its invocations running beside those of its successor.
     Function(String),
@@ -34,7 +34,7 @@ pub enum DeliveryJob {
     Forget(String),
 }
 
-impl DeliveryRegion {
+impl DeliveryRegionContext {
     /// Delivers with a mapping's present settings. Returns when they have changed, and no invocation is in flight.
     async fn run_mapping(&self, uuid: &str) -> Result<(), CatalogError> {
         let view = self.catalog.view();
@@ -59,7 +59,7 @@ impl DeliveryRegion {
             changed.await;
             return Ok(());
         }
-        let actor = CallerIdentity::authorized(&mapping.access_key);
+        let actor = DelegatedIdentity::authorized(&mapping.access_key);
         let feed = StreamFeed::open(
             &self.catalog,
             self.client.acting_as(actor),
@@ -74,11 +74,11 @@ impl DeliveryRegion {
     }
 }
 
-impl LeasedJobs for DeliveryRegion {
+impl LeasedJobs for DeliveryRegionContext {
     const NAME: &'static str = "delivery";
-    type Key = DeliveryJob;
+    type Key = StreamDeliveryJob;
 
-    fn wanted(&self, view: &View) -> Result<BTreeSet<DeliveryJob>, CatalogError> {
+    fn wanted(&self, view: &View) -> Result<BTreeSet<StreamDeliveryJob>, CatalogError> {
         // A gateway that forwards neither Lambda nor Kinesis leaves the delivery lease to other gateways.
         if !["lambda", "kinesis"]
             .iter()
@@ -92,20 +92,21 @@ impl LeasedJobs for DeliveryRegion {
         let orphans = checkpoints.iter().filter(|it| {
             mappings.get(&it.id).is_none() && destinations.iter().all(|to| to.source != it.id)
         });
-        let mut all = BTreeSet::from_iter(orphans.map(|it| DeliveryJob::Forget(it.id.clone())));
+        let mut all =
+            BTreeSet::from_iter(orphans.map(|it| StreamDeliveryJob::Forget(it.id.clone())));
         all.extend(
             mappings
                 .iter()
-                .map(|it| DeliveryJob::Function(it.id.clone())),
+                .map(|it| StreamDeliveryJob::Function(it.id.clone())),
         );
-        all.extend(destinations.into_iter().map(DeliveryJob::Kinesis));
+        all.extend(destinations.into_iter().map(StreamDeliveryJob::Kinesis));
         Ok(all)
     }
 
-    async fn run(&self, work: &DeliveryJob) -> Result<(), CatalogError> {
+    async fn run(&self, work: &StreamDeliveryJob) -> Result<(), CatalogError> {
         match work {
-            DeliveryJob::Function(uuid) => self.run_mapping(uuid).await?,
-            DeliveryJob::Kinesis(destination) => {
+            StreamDeliveryJob::Function(uuid) => self.run_mapping(uuid).await?,
+            StreamDeliveryJob::Kinesis(destination) => {
                 let source = &destination.source;
                 let feed = StreamFeed::open(
                     &self.catalog,
@@ -122,7 +123,7 @@ impl LeasedJobs for DeliveryRegion {
                 };
                 feed.run(&sink, std::future::pending()).await?;
             }
-            DeliveryJob::Forget(id) => {
+            StreamDeliveryJob::Forget(id) => {
                 self.catalog
                     .commit(Txn::new().discard::<StreamCheckpoint>(id))
                     .await?;

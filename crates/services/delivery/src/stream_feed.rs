@@ -15,13 +15,13 @@ use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use quorate_base::{Backoff, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Txn};
-use quorate_sdk::{ApiError, Client};
+use quorate_sdk::{ApiError, RegionApiClient};
 use quorate_wire::client::text;
 use serde_json::{Value, json};
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 use tokio::time::sleep;
 
-use self::lane::ShardLane;
+use self::lane::ShardLaneWorker;
 use self::pages::{ShardPageCache, number_of};
 use crate::backlog::{BatchLimits, RecordBacklog};
 use crate::model::{ShardPosition, StreamCheckpoint};
@@ -40,7 +40,11 @@ pub(crate) trait RecordSink: Sync {
     fn convert(&self, record: Value) -> Option<Value>;
 
     /// Delivers one batch of a lane. Returns when each record is delivered or discarded.
-    fn deliver(&self, lane: ShardLane<'_>, records: Vec<Value>) -> impl Future<Output = ()> + Send;
+    fn deliver(
+        &self,
+        lane: ShardLaneWorker<'_>,
+        records: Vec<Value>,
+    ) -> impl Future<Output = ()> + Send;
 }
 
 /// The backoff after this many failures in a row.
@@ -60,7 +64,7 @@ pub(crate) struct FeedProgress {
 }
 
 pub(crate) struct StreamFeed<'a> {
-    pub(crate) client: Client,
+    pub(crate) client: RegionApiClient,
     /// Into how many lanes each shard's records are divided.
     pub(crate) lanes: usize,
     pub(crate) progress: watch::Sender<FeedProgress>,
@@ -76,7 +80,7 @@ pub(crate) struct StreamFeed<'a> {
 impl<'a> StreamFeed<'a> {
     pub(crate) async fn open(
         catalog: &'a Catalog,
-        client: Client,
+        client: RegionApiClient,
         id: &'a str,
         stream_arn: String,
         since: Option<UnixMillis>,
@@ -139,8 +143,8 @@ impl<'a> StreamFeed<'a> {
         }
     }
 
-    fn lane<'l>(&'l self, shard: &'l str, index: usize) -> ShardLane<'l> {
-        ShardLane {
+    fn lane<'l>(&'l self, shard: &'l str, index: usize) -> ShardLaneWorker<'l> {
+        ShardLaneWorker {
             feed: self,
             shard,
             index,
@@ -227,7 +231,7 @@ impl<'a> StreamFeed<'a> {
             (_, Some(since)) => with(
                 "AT_TIMESTAMP",
                 "Timestamp",
-                json!(quorate_wire::frame::date(since)),
+                json!(quorate_wire::framework::date(since)),
             ),
             (_, None) => from("TRIM_HORIZON"),
         };
@@ -256,7 +260,7 @@ impl<'a> StreamFeed<'a> {
 
     async fn read_shard(
         &self,
-        lane: ShardLane<'_>,
+        lane: ShardLaneWorker<'_>,
         sink: &impl RecordSink,
     ) -> Result<(), ApiError> {
         let limits = sink.limits();

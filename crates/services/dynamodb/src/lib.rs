@@ -6,7 +6,7 @@
 pub mod api;
 pub mod backups;
 pub mod controller;
-pub mod global;
+pub mod global_tables;
 pub mod host;
 mod messages;
 pub mod model;

@@ -7,13 +7,15 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_dynamo_global::{
-    ProgressRequest, ReplicationBacklog, ReplicationProgress, ReplicationRequest, Reply,
+    OutboundReplicationProgress, PeerRegionReply, ReplicationBacklog, ReplicationRequest,
+    ReplicationSyncParameters,
 };
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{
-    BulkLoadBatch, ChangeConsumerId, ChangeConsumers, ChangeLogExtent, ChangePage, ChangeSequence,
-    GsiOutboxEntry, GsiSenderId, ItemChange, NewGsiRows, PartitionSpec, QueryPlan,
-    RegionalReplicaId, ResultPage, ScanPlan, ShardId, TxnId, WriteAnswer, WriteError, WriteOp,
+    BulkLoadBatch, ChangeConsumerId, ChangeConsumers, ChangeLogSnapshot, ChangePage,
+    ChangeSequence, GsiBackfillPage, GsiOutboxEntry, GsiSenderId, ItemChange, ItemWriteRejection,
+    ItemWriteResponse, PartitionSpec, QueryPageRequest, RegionalReplicaId, ResultPage,
+    ScanPageRequest, ShardId, TxnId, WriteOp,
 };
 
 use crate::model::{IndexNumber, PartitionNumber};
@@ -61,12 +63,12 @@ pub(crate) enum PartitionOp {
     },
     /// Runs one page of a `Query` on an item collection.
     Query {
-        plan: QueryPlan,
+        plan: QueryPageRequest,
         freshness: ReadConsistency,
     },
     /// Scans one page of the partition.
     Scan {
-        plan: ScanPlan,
+        plan: ScanPageRequest,
         freshness: ReadConsistency,
     },
     /// Writes one item. `images` says whether the reply includes the item's images.
@@ -98,18 +100,18 @@ pub(crate) enum PartitionOp {
     Draw {
         index: IndexNumber,
         side: ThroughputKind,
-        draw: CapacityRequest,
+        draw: TokenBucketRequest,
     },
     /// Asks the partition's leader to wait, with a timeout, until its queued updates have reached the GSIs.
     Feed,
     /// At the leader: a change capture request from a stream or a backup.
-    Changes(ChangeLogOp),
+    Changes(ChangeLogRequest),
     /// Writes that fill a table which is being created.
     Load(Vec<WriteOp>),
     /// A global table replication request from another region, for the partition's leader.
     Peer(RegionalReplicaId, Box<ReplicationRequest>),
     /// Asks the leader of the partition that owns this hash position for its cross-region replication progress.
-    Standing(u64, ProgressRequest),
+    Standing(u64, ReplicationSyncParameters),
     /// Asks the leader for a new GSI's rows, derived from a page of items that starts at this storage key. Only for nodes that
     /// support bulk loads.
     IndexRows(IndexNumber, Vec<u8>),
@@ -129,7 +131,7 @@ pub(crate) enum TransactionDecision {
 
 /// A request to a partition's change log, on behalf of a stream or a backup.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum ChangeLogOp {
+pub(crate) enum ChangeLogRequest {
     /// Updates the list of streams and backups that consume the partition's change log. The reply has the partition's hash range
     /// and the log's extent. See `PartitionClient::extents`.
     Extent {
@@ -179,7 +181,7 @@ pub(crate) enum ShardPage {
 
 /// The outcome of one write in a batch that fills a new table.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum LoadWriteOutcome {
+pub(crate) enum TableFillWriteOutcome {
     Done,
     Invalid(String),
     Again(String),
@@ -197,12 +199,12 @@ pub(crate) enum PartitionResponse {
     /// Items of a query or scan.
     Page(ResultPage),
     /// The result of the write.
-    Wrote(Box<WriteAnswer>),
+    Wrote(Box<ItemWriteResponse>),
     /// The write was refused.
     NotWritten(WriteRejection),
     /// The partition has checked a transaction's writes, and locked their items. Holds each write's result, and the lowest commit
     /// timestamp that the partition allows.
-    Prepared(Vec<WriteAnswer>, u64),
+    Prepared(Vec<ItemWriteResponse>, u64),
     /// The prepare failed: each write's error, if it has one.
     NotPrepared(Vec<Option<WriteRejection>>),
     /// The outcome of the transaction.
@@ -216,17 +218,17 @@ pub(crate) enum PartitionResponse {
     /// The partition has applied the transaction's commit or abort to its items, up to this hash position. After a split, items at
     /// later positions belong to another partition.
     Finished(u64),
-    Extent(Box<ChangeLogExtent>),
+    Extent(Box<ChangeLogSnapshot>),
     Shard(ShardPage),
     /// A page of changes; none if they have been trimmed.
     Changes(Option<ChangePage>),
     /// A page of items, and the storage key at which the next page starts.
     Copied(Vec<ItemChange>, Option<Vec<u8>>),
-    Loaded(Vec<LoadWriteOutcome>),
-    Replied(Box<Reply>),
+    Loaded(Vec<TableFillWriteOutcome>),
+    Replied(Box<PeerRegionReply>),
     /// The partition's cross-region replication status, and its last hash position.
-    Standing(ReplicationProgress, u64),
-    IndexRows(NewGsiRows),
+    Standing(OutboundReplicationProgress, u64),
+    IndexRows(GsiBackfillPage),
 }
 
 /// Why a write was refused.
@@ -249,13 +251,13 @@ pub(crate) enum WriteRejection {
     ReplicatedConflict,
 }
 
-impl From<WriteError> for WriteRejection {
-    fn from(e: WriteError) -> WriteRejection {
+impl From<ItemWriteRejection> for WriteRejection {
+    fn from(e: ItemWriteRejection) -> WriteRejection {
         match e {
-            WriteError::ConditionFailed { old } => WriteRejection::ConditionFailed { old },
-            WriteError::Validation(e) => WriteRejection::Validation(e.message),
-            WriteError::Conflict(_) => WriteRejection::Conflict,
-            WriteError::CollectionFull => WriteRejection::CollectionFull,
+            ItemWriteRejection::ConditionFailed { old } => WriteRejection::ConditionFailed { old },
+            ItemWriteRejection::Validation(e) => WriteRejection::Validation(e.message),
+            ItemWriteRejection::Conflict(_) => WriteRejection::Conflict,
+            ItemWriteRejection::CollectionFull => WriteRejection::CollectionFull,
             other => WriteRejection::Failed(other.to_string()),
         }
     }
@@ -295,7 +297,7 @@ pub(crate) struct ReplicaStatusEntry {
 
 /// Why a replica did not complete a request. Only after `Unknown` may it have been executed.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum ReplicaRefusal {
+pub(crate) enum ReplicaRequestError {
     /// This replica is not the partition's leader. Holds the node of the probable leader, if known.
     NotLeader(Option<NodeId>),
     /// The request belongs elsewhere: its key is outside this partition's hash range, as after a split, or this node has no replica
@@ -327,7 +329,7 @@ pub(crate) struct ThroughputLimit {
 
 /// A gateway's request to a token bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CapacityRequest {
+pub(crate) struct TokenBucketRequest {
     /// The throughput limit of the table or GSI, according to the gateway's view of the catalog.
     pub(crate) limit: ThroughputLimit,
     /// Thousandths of capacity units that the gateway used beyond its last grant.

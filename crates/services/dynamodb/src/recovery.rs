@@ -4,39 +4,39 @@ use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedBackup, BackupDamage, BackupObjects, CatalogDraft, CatalogError, DamageRemedy, Record,
-    RecoveryHooks, RecoveryPlan, RestoreProgress, StoredRecord, key_of,
+    ArchivedBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy, DamageRemedy,
+    Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord, key_of,
 };
 
 use crate::model::{
-    Backup, BackupKind, BackupPoint, BackupState, DataFolderId, FailedRestore, IndexStatus,
-    InitialItemsSource, NodeDataFolder, PartitionRecord, PartitionState, SettingsToReenable,
-    TableChangeConsumers, TableRecord, TableStatus,
+    BackupRestorePoint, BackupState, DataFolderId, FailedRestore, IndexStatus, NewTableDataSource,
+    NodeDataFolderRecord, PartitionRecord, PartitionState, SettingsToReenable, TableBackupOrigin,
+    TableBackupRecord, TableChangeConsumers, TableRecord, TableStatus,
 };
 use crate::transaction_ledger;
 
 /// The disaster recovery hook of DynamoDB's tables.
-pub struct TableDisasterRecovery;
+pub struct TableRecoveryHooks;
 
-impl RecoveryHooks for TableDisasterRecovery {
+impl RecoveryHooks for TableRecoveryHooks {
     fn kind(&self) -> &'static str {
         "table"
     }
 
     fn local_tables(&self) -> &'static [&'static str] {
         &[
-            NodeDataFolder::TABLE,
+            NodeDataFolderRecord::TABLE,
             PartitionRecord::TABLE,
             FailedRestore::TABLE,
         ]
     }
 
     fn backup_tables(&self) -> &'static [&'static str] {
-        &[Backup::TABLE]
+        &[TableBackupRecord::TABLE]
     }
 
-    fn archived(&self, backups: &CatalogDraft) -> Result<Vec<ArchivedBackup>, CatalogError> {
-        let row = |StoredRecord { id, record, .. }: StoredRecord<Backup>| {
+    fn archived(&self, backups: &CatalogWorkingCopy) -> Result<Vec<ArchivedBackup>, CatalogError> {
+        let row = |StoredRecord { id, record, .. }: StoredRecord<TableBackupRecord>| {
             let latest = last_point_in_time(&record)?;
             let (earliest, _) = record.window(latest);
             Some(ArchivedBackup {
@@ -56,23 +56,23 @@ impl RecoveryHooks for TableDisasterRecovery {
 
     fn receive(
         &self,
-        backups: &CatalogDraft,
+        backups: &CatalogWorkingCopy,
         id: &str,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
     ) -> Result<Option<String>, CatalogError> {
-        let Some(backup) = backups.read::<Backup>(id)? else {
+        let Some(backup) = backups.read::<TableBackupRecord>(id)? else {
             return Ok(None);
         };
         let name = name_of(&backup);
-        let backup = Backup {
-            kind: BackupKind::Asked(name.clone()),
+        let backup = TableBackupRecord {
+            kind: TableBackupOrigin::Asked(name.clone()),
             ..closed(backup)
         };
         Ok(catalog.add(id, &backup).map(|_| name))
     }
 
-    fn fork(&self, catalog: &mut CatalogDraft, now: UnixMillis) -> Result<(), CatalogError> {
-        let backups = catalog.list::<Backup>()?.into_iter();
+    fn fork(&self, catalog: &mut CatalogWorkingCopy, now: UnixMillis) -> Result<(), CatalogError> {
+        let backups = catalog.list::<TableBackupRecord>()?.into_iter();
         backups
             .filter(|stored| stored.record.state == BackupState::Open)
             .try_for_each(|open| begin_anew(catalog, &open.id, open.record, now))
@@ -80,28 +80,31 @@ impl RecoveryHooks for TableDisasterRecovery {
 
     fn lose(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         backup: &ArchivedBackup,
         _: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
-        let record = catalog.read::<Backup>(&backup.id)?;
+        let record = catalog.read::<TableBackupRecord>(&backup.id)?;
         if let Some(open) = record.filter(|record| record.state == BackupState::Open) {
             begin_anew(catalog, &backup.id, open, now)?;
         }
-        Ok(Some(key_of::<Backup>(&backup.id)))
+        Ok(Some(key_of::<TableBackupRecord>(&backup.id)))
     }
 
     fn mend(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         backup: &ArchivedBackup,
         _: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
-        let is_growing = |it: &Backup| {
-            it.state == BackupState::Open && matches!(it.kind, BackupKind::Continuous(_))
+        let is_growing = |it: &TableBackupRecord| {
+            it.state == BackupState::Open && matches!(it.kind, TableBackupOrigin::Continuous(_))
         };
-        let Some(mut record) = catalog.read::<Backup>(&backup.id)?.filter(is_growing) else {
+        let Some(mut record) = catalog
+            .read::<TableBackupRecord>(&backup.id)?
+            .filter(is_growing)
+        else {
             return Ok(DamageRemedy::None);
         };
         record.damaged_attempt = Some(record.chain.attempts);
@@ -111,14 +114,14 @@ impl RecoveryHooks for TableDisasterRecovery {
 
     fn restore(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         now: UnixMillis,
-    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
+    ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
-        let backups = catalog.list::<Backup>()?;
-        catalog.discard_if(|backup: &Backup| backup.state == BackupState::Open)?;
+        let backups = catalog.list::<TableBackupRecord>()?;
+        catalog.discard_if(|backup: &TableBackupRecord| backup.state == BackupState::Open)?;
         for StoredRecord { id, record, .. } in catalog.list::<TableRecord>()? {
-            if is_users(&id, &record) && record.filling != Some(InitialItemsSource::Replica) {
+            if is_users(&id, &record) && record.filling != Some(NewTableDataSource::Replica) {
                 fates.push(recreate_from_backup(catalog, &id, record, &backups, now));
             } else {
                 catalog.discard::<TableRecord>(&id);
@@ -129,15 +132,15 @@ impl RecoveryHooks for TableDisasterRecovery {
 
     fn survive(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         zone: &ZoneName,
         _: UnixMillis,
-    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
-        for StoredRecord { id, record, .. } in catalog.list::<NodeDataFolder>()? {
+    ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
+        for StoredRecord { id, record, .. } in catalog.list::<NodeDataFolderRecord>()? {
             if id.parse().is_ok_and(|node: NodeId| node.zone() != *zone) {
                 catalog.put(
                     &id,
-                    &NodeDataFolder {
+                    &NodeDataFolderRecord {
                         home: DataFolderId::LOST,
                         ..record
                     },
@@ -163,17 +166,21 @@ impl RecoveryHooks for TableDisasterRecovery {
             } else {
                 "a partition was splitting or moving, and MAY NOT SERVE. Restore a backup if so"
             };
-            is_users(&table.id, &table.record).then(|| RecoveryPlan::new(&table.id, source))
+            is_users(&table.id, &table.record).then(|| ResourceRecoveryPlan::new(&table.id, source))
         };
         Ok(catalog.list()?.into_iter().filter_map(fate).collect())
     }
 
-    fn progress(&self, catalog: &CatalogDraft, id: &str) -> Result<RestoreProgress, CatalogError> {
+    fn progress(
+        &self,
+        catalog: &CatalogWorkingCopy,
+        id: &str,
+    ) -> Result<ResourceRestoreStage, CatalogError> {
         Ok(
             match catalog.read::<TableRecord>(id)?.map(|table| table.status) {
-                Some(TableStatus::Creating) => RestoreProgress::UnderWay,
-                Some(TableStatus::Active | TableStatus::Updating) => RestoreProgress::Back,
-                Some(TableStatus::Deleting) | None => RestoreProgress::Failed(
+                Some(TableStatus::Creating) => ResourceRestoreStage::UnderWay,
+                Some(TableStatus::Active | TableStatus::Updating) => ResourceRestoreStage::Back,
+                Some(TableStatus::Deleting) | None => ResourceRestoreStage::Failed(
                     catalog.read::<FailedRestore>(id)?.map(|failed| failed.why),
                 ),
             },
@@ -183,16 +190,16 @@ impl RecoveryHooks for TableDisasterRecovery {
 
 /// In disaster recovery, closes a backup that still captures its table's changes. A continuous backup is replaced by a new one.
 fn begin_anew(
-    catalog: &mut CatalogDraft,
+    catalog: &mut CatalogWorkingCopy,
     id: &str,
-    mut backup: Backup,
+    mut backup: TableBackupRecord,
     now: UnixMillis,
 ) -> Result<(), CatalogError> {
     let name = backup.table_name.clone();
     if let Some(mut table) = catalog.read::<TableRecord>(&name)? {
         table.taps.end_backup(backup.tap);
-        if matches!(backup.kind, BackupKind::Continuous(_)) {
-            let next = Backup::begin(&name, &mut table, backup.kind.clone(), now);
+        if matches!(backup.kind, TableBackupOrigin::Continuous(_)) {
+            let next = TableBackupRecord::begin(&name, &mut table, backup.kind.clone(), now);
             catalog.put(&next.id(), &next);
             backup.table = table.clone();
         }
@@ -207,27 +214,27 @@ fn is_users(id: &str, table: &TableRecord) -> bool {
 }
 
 /// A backup's latest restorable time.
-fn last_point_in_time(backup: &Backup) -> Option<UnixMillis> {
+fn last_point_in_time(backup: &TableBackupRecord) -> Option<UnixMillis> {
     let chain = &backup.chain;
     let point_in_time = match (&backup.kind, backup.state) {
         (_, BackupState::Deleting) => return None,
-        (BackupKind::Asked(_), _) | (_, BackupState::Whole) => backup.point_in_time?,
+        (TableBackupOrigin::Asked(_), _) | (_, BackupState::Whole) => backup.point_in_time?,
         _ => UnixMillis(chain.end.settled_ms.checked_sub(1)?),
     };
     (chain.reaches(point_in_time) && chain.base_for(point_in_time).is_some())
         .then_some(point_in_time)
 }
 
-fn name_of(backup: &Backup) -> String {
+fn name_of(backup: &TableBackupRecord) -> String {
     match &backup.kind {
-        BackupKind::Asked(name) => name.clone(),
-        BackupKind::Continuous(_) | BackupKind::OfDeleted => {
+        TableBackupOrigin::Asked(name) => name.clone(),
+        TableBackupOrigin::Continuous(_) | TableBackupOrigin::OfDeleted => {
             format!("{}-continuous", backup.table_name)
         }
     }
 }
 
-fn objects_of(backup: &Backup, earliest: UnixMillis) -> BackupObjects {
+fn objects_of(backup: &TableBackupRecord, earliest: UnixMillis) -> BackupObjects {
     BackupObjects {
         names: backup.objects_since(earliest),
         manifest: None,
@@ -235,14 +242,14 @@ fn objects_of(backup: &Backup, earliest: UnixMillis) -> BackupObjects {
 }
 
 /// Closes a backup, so that it stops growing. A continuous one keeps its latest restorable state, as when its table is deleted.
-fn closed(mut backup: Backup) -> Backup {
+fn closed(mut backup: TableBackupRecord) -> TableBackupRecord {
     backup.point_in_time = last_point_in_time(&backup);
     backup.state = backup
         .point_in_time
         .map_or(BackupState::Deleting, |_| BackupState::Whole);
     backup.trouble = None;
-    if matches!(backup.kind, BackupKind::Continuous(_)) {
-        backup.kind = BackupKind::OfDeleted;
+    if matches!(backup.kind, TableBackupOrigin::Continuous(_)) {
+        backup.kind = TableBackupOrigin::OfDeleted;
     }
     backup
 }
@@ -273,12 +280,12 @@ fn keep_zone(partition: &mut PartitionRecord, zone: &ZoneName) {
 
 /// Schedules a table to be recreated from its latest backup.
 fn recreate_from_backup(
-    catalog: &mut CatalogDraft,
+    catalog: &mut CatalogWorkingCopy,
     name: &str,
     mut table: TableRecord,
-    backups: &[StoredRecord<Backup>],
+    backups: &[StoredRecord<TableBackupRecord>],
     now: UnixMillis,
-) -> RecoveryPlan {
+) -> ResourceRecoveryPlan {
     let backups = || backups.iter().map(|stored| &stored.record);
     let own = || backups().filter(|backup| backup.table.table_id == table.table_id);
     let resumed = SettingsToReenable {
@@ -298,17 +305,17 @@ fn recreate_from_backup(
         (index.status, index.backfilling) = (IndexStatus::Creating, false);
     }
     table.prune_attributes();
-    let mut fate = RecoveryPlan::new(name, RecoveryPlan::EMPTY);
+    let mut fate = ResourceRecoveryPlan::new(name, ResourceRecoveryPlan::EMPTY);
     if let Some((backup, point_in_time)) = latest {
         fate.as_of = Some(point_in_time);
         fate.source = format!("backup {}", name_of(backup));
         fate.objects = objects_of(backup, point_in_time);
         let earlier = match table.filling.take() {
-            Some(InitialItemsSource::Restore { resumes, .. }) => resumes,
+            Some(NewTableDataSource::Restore { resumes, .. }) => resumes,
             _ => None,
         };
-        table.filling = Some(InitialItemsSource::Restore {
-            from: BackupPoint {
+        table.filling = Some(NewTableDataSource::Restore {
+            from: BackupRestorePoint {
                 region: None,
                 backup: backup.id(),
                 table_name: name.to_owned(),

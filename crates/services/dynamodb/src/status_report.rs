@@ -16,7 +16,7 @@ use quorate_region::transport::RpcClient;
 
 use crate::messages::{CENSUS, NodeStatusRequest, ReplicaStatusEntry};
 use crate::model::{
-    Billing, IndexNumber, PartitionNumber, PartitionRecord, PartitionState, TableRecord,
+    IndexNumber, PartitionNumber, PartitionRecord, PartitionState, TableBillingMode, TableRecord,
     TableStatus,
 };
 use crate::transaction_ledger;
@@ -191,8 +191,8 @@ fn survey_table(
             TableStatus::Active => "ACTIVE",
         },
         billing: match record.billing {
-            Billing::Provisioned => "PROVISIONED",
-            Billing::PayPerRequest => "PAY_PER_REQUEST",
+            TableBillingMode::Provisioned => "PROVISIONED",
+            TableBillingMode::PayPerRequest => "PAY_PER_REQUEST",
         },
         items: 0,
         bytes: 0,

@@ -9,14 +9,15 @@ use std::collections::BTreeMap;
 use quorate_base::UnixMillis;
 use quorate_dynamo_lang::key_codec::hash_position;
 use quorate_dynamo_lang::{
-    AttributeValue, Condition, ConditionKind, Item, KeySchema, Number, Placeholders, ScalarType,
+    AttributeValue, Condition, ConditionParameterKind, Item, KeySchema, Number, Placeholders,
+    ScalarType,
 };
 use quorate_dynamo_store::{TxnId, WriteOp};
 
 use crate::messages::TransactionDecision;
 use crate::model::{
-    AttributeDefinition, Billing, IndexNumber, KeyElement, KeyRole, TableClass, TableNumber,
-    TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,
+    AttributeDefinition, IndexNumber, KeyRole, KeySchemaEntry, TableBillingMode, TableClass,
+    TableNumber, TableRecord, TableStatus, ThroughputSettings, TtlSetting, TtlStatus,
 };
 use crate::routing::TableHashPosition;
 
@@ -47,7 +48,7 @@ pub(crate) const TOKEN_KEPT_S: u64 = 600;
 
 /// A `ClientRequestToken`, with the digests of its request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct RequestToken {
+pub(crate) struct IdempotencyToken {
     /// The `ClientRequestToken`, as the client sent it.
     pub(crate) token: String,
     /// The digest of the request's bytes, which is all that older gateways compare.
@@ -56,7 +57,7 @@ pub(crate) struct RequestToken {
     pub(crate) content: String,
 }
 
-impl RequestToken {
+impl IdempotencyToken {
     /// Whether the stored record of this idempotency token, `item`, belongs to the same request.
     pub(crate) fn was_used_for(&self, item: &Item) -> bool {
         let kept = |name: &str| match item.get(name) {
@@ -83,22 +84,22 @@ pub(crate) fn record(number: TableNumber, now: UnixMillis) -> TableRecord {
             name: KEY.to_owned(),
             scalar: ScalarType::S,
         }],
-        keys: vec![KeyElement {
+        keys: vec![KeySchemaEntry {
             name: KEY.to_owned(),
             role: KeyRole::Hash,
         }],
         local_indexes: Vec::new(),
         global_indexes: Vec::new(),
         last_index: IndexNumber::TABLE,
-        billing: Billing::PayPerRequest,
+        billing: TableBillingMode::PayPerRequest,
         on_demand_since: Some(now),
-        throughput: Throughput::default(),
+        throughput: ThroughputSettings::default(),
         class: TableClass::Standard,
         class_changed_at: None,
         sse_key_arn: None,
         deletion_protection: true,
         tags: BTreeMap::new(),
-        ttl: Some(TimeToLive {
+        ttl: Some(TtlSetting {
             attribute: EXPIRES.to_owned(),
             status: TtlStatus::Enabled,
             changed_at: now,
@@ -156,7 +157,7 @@ fn number(second: u64) -> Number {
 fn condition(text: &str, values: Option<Item>) -> Condition {
     let mut placeholders =
         Placeholders::new(None, values).expect("the placeholders are well formed");
-    Condition::parse(ConditionKind::Condition, text, &mut placeholders)
+    Condition::parse(ConditionParameterKind::Condition, text, &mut placeholders)
         .expect("the condition is well formed")
 }
 
@@ -202,7 +203,7 @@ pub(crate) fn forget(txn: TxnId) -> WriteOp {
 }
 
 /// The extra write with which a transaction records its idempotency token as used.
-pub(crate) fn use_token(token: &RequestToken, now_s: u64) -> WriteOp {
+pub(crate) fn use_token(token: &IdempotencyToken, now_s: u64) -> WriteOp {
     let mut item = key(&token_id(&token.token));
     for (name, digest) in [(FINGERPRINT, &token.bytes), (CONTENT, &token.content)] {
         item.insert(name.to_owned(), AttributeValue::S(digest.clone()));
@@ -246,8 +247,8 @@ mod tests {
         assert!(is_internal(TABLE));
     }
 
-    fn token(bytes: &str, content: &str) -> RequestToken {
-        RequestToken {
+    fn token(bytes: &str, content: &str) -> IdempotencyToken {
+        IdempotencyToken {
             token: String::from("t"),
             bytes: bytes.to_owned(),
             content: content.to_owned(),

@@ -4,8 +4,8 @@ use quorate_base::UnixMillis;
 use quorate_control::{Txn, event_id};
 
 use crate::model::{
-    Cache, CacheKind, CacheSettings, CacheStatus, DesiredState, Event, EventSource, MemberNumber,
-    MemberState, ShardNumber, Snapshot,
+    Cache, CacheEventSourceType, CacheKind, CacheSettings, CacheStatus, DesiredCacheState, Event,
+    MemberLifecycleState, MemberNumber, ShardNumber, Snapshot,
 };
 
 /// Adds an event about a cache to a transaction.
@@ -50,7 +50,7 @@ pub(crate) fn failover(
 /// A creation or a deletion has one event for the whole cache, and users do not see a serverless cache's members.
 pub(crate) fn membership_changes(id: &str, before: &Cache, after: &Cache) -> Vec<String> {
     if after.status == CacheStatus::Creating
-        || after.desired != DesiredState::Running
+        || after.desired != DesiredCacheState::Running
         || after.settings.is_serverless()
     {
         return Vec::new();
@@ -61,10 +61,12 @@ pub(crate) fn membership_changes(id: &str, before: &Cache, after: &Cache) -> Vec
         for (number, member) in &old.members {
             let next = new.and_then(|it| it.members.get(number));
             let what = match (member.state, next.map(|it| it.state)) {
-                (MemberState::Placed, Some(MemberState::Running)) if member.incarnation == 0 => {
+                (MemberLifecycleState::Placed, Some(MemberLifecycleState::Running))
+                    if member.incarnation == 0 =>
+                {
                     "Added cache node"
                 }
-                (MemberState::Placed, Some(MemberState::Running)) => {
+                (MemberLifecycleState::Placed, Some(MemberLifecycleState::Running)) => {
                     "Finished recovery for cache node"
                 }
                 (_, None) => "Removed cache node",
@@ -101,9 +103,9 @@ fn add_event_of(
     message: &str,
 ) -> Txn {
     let source = match kind {
-        _ if settings.is_serverless() => EventSource::ServerlessCache,
-        CacheKind::ReplicationGroup => EventSource::ReplicationGroup,
-        CacheKind::LoneNode | CacheKind::Memcached => EventSource::CacheCluster,
+        _ if settings.is_serverless() => CacheEventSourceType::ServerlessCache,
+        CacheKind::ReplicationGroup => CacheEventSourceType::ReplicationGroup,
+        CacheKind::LoneNode | CacheKind::Memcached => CacheEventSourceType::CacheCluster,
     };
     let event = Event {
         at,
@@ -126,7 +128,7 @@ mod tests {
             let mut cache = running.clone();
             let shard = cache.topology.shards.get_mut(&ShardNumber(1)).unwrap();
             let member = shard.members.get_mut(&MemberNumber(2)).unwrap();
-            member.state = MemberState::Placed;
+            member.state = MemberLifecycleState::Placed;
             member.incarnation = incarnation;
             cache
         };

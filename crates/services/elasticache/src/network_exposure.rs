@@ -1,23 +1,27 @@
 //! The endpoints, engine ports and security groups of caches.
 
 use quorate_control::{
-    AddressChanges, CatalogError, CatalogTableCache, EndpointAddress, ExposedEndpoint,
-    NetworkExposure, ServiceWithEndpoints, StoredRecord, Txn, View, key_of, readdress_table,
+    AddressChanges, CatalogError, DecodedTableCache, EndpointAddress, ExposedEndpoint,
+    ResourceNetworkExposure, ServiceWithEndpoints, StoredRecord, Txn, View, key_of,
+    readdress_table,
 };
 
 use crate::decide::cluster_mode::bus_port;
-use crate::model::{Cache, CacheKind, NodeSentinels};
+use crate::model::{Cache, CacheKind, NodeSentinelAddresses};
 
 /// Describes ElastiCache's resources to the region's network.
-pub struct CacheNetworkExposure;
+pub struct CacheNetworkHook;
 
-impl ServiceWithEndpoints for CacheNetworkExposure {
+impl ServiceWithEndpoints for CacheNetworkHook {
     fn keys(&self) -> Vec<String> {
-        vec![key_of::<Cache>(""), key_of::<NodeSentinels>("")]
+        vec![key_of::<Cache>(""), key_of::<NodeSentinelAddresses>("")]
     }
 
-    fn exposures(&self, view: &View) -> Result<Vec<NetworkExposure>, CatalogError> {
-        let (caches, sentinels) = (view.table::<Cache>()?, view.table::<NodeSentinels>()?);
+    fn exposures(&self, view: &View) -> Result<Vec<ResourceNetworkExposure>, CatalogError> {
+        let (caches, sentinels) = (
+            view.table::<Cache>()?,
+            view.table::<NodeSentinelAddresses>()?,
+        );
         Ok(caches.iter().map(|it| of_cache(it, &sentinels)).collect())
     }
 
@@ -33,8 +37,8 @@ impl ServiceWithEndpoints for CacheNetworkExposure {
 
 fn of_cache(
     StoredRecord { id, record, .. }: &StoredRecord<Cache>,
-    sentinels: &CatalogTableCache<NodeSentinels>,
-) -> NetworkExposure {
+    sentinels: &DecodedTableCache<NodeSentinelAddresses>,
+) -> ResourceNetworkExposure {
     let (settings, port) = (&record.settings, record.settings.port_asked);
     let shards = record.topology.shards.values();
     let members = shards.clone().flat_map(|shard| shard.members.values());
@@ -68,13 +72,13 @@ fn of_cache(
                 .filter_map(|it| it.record.place(is_encrypted)),
         );
     }
-    NetworkExposure {
+    ResourceNetworkExposure {
         resource: format!("cache/{id}"),
         groups: settings.security_groups.clone(),
         endpoints,
         servers,
         has_one_host: settings.is_serverless(),
-        ..NetworkExposure::default()
+        ..ResourceNetworkExposure::default()
     }
 }
 
@@ -112,7 +116,7 @@ mod tests {
                 revision,
                 record,
             };
-            let exposure = of_cache(&stored, &CatalogTableCache::default());
+            let exposure = of_cache(&stored, &DecodedTableCache::default());
             assert_eq!(
                 BTreeSet::from_iter(exposure.endpoints.iter().map(|it| it.at)),
                 wanted

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedBackup, BackupObjects, CatalogDraft, CatalogError, Record, RecoveryHooks, RecoveryPlan,
-    RestoreProgress, StoredRecord, View, is_object_of, key_of,
+    ArchivedBackup, BackupObjects, CatalogError, CatalogWorkingCopy, Record, RecoveryHooks,
+    ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord, View, is_object_of, key_of,
 };
 
 use crate::model::{
-    Cache, CacheOperation, CacheStatus, ClientAuth, DesiredState, Event, HostEngineList,
-    MemberState, NodeSentinels, Shard, ShardMember, SlotRange, Snapshot, SnapshotSource,
-    SnapshotStatus,
+    Cache, CacheStatus, ClientAuth, DesiredCacheState, Event, HostEngineList, MemberLifecycleState,
+    NodeSentinelAddresses, QueuedCacheOperation, Shard, ShardMember, SlotRange, Snapshot,
+    SnapshotStatus, SnapshotTrigger,
 };
 
 /// The disaster recovery hook of ElastiCache.
@@ -23,14 +23,18 @@ impl RecoveryHooks for CacheDisasterRecovery {
     }
 
     fn local_tables(&self) -> &'static [&'static str] {
-        &[HostEngineList::TABLE, NodeSentinels::TABLE, Event::TABLE]
+        &[
+            HostEngineList::TABLE,
+            NodeSentinelAddresses::TABLE,
+            Event::TABLE,
+        ]
     }
 
     fn backup_tables(&self) -> &'static [&'static str] {
         &[Snapshot::TABLE]
     }
 
-    fn redact(&self, backups: &mut CatalogDraft) -> Result<(), CatalogError> {
+    fn redact(&self, backups: &mut CatalogWorkingCopy) -> Result<(), CatalogError> {
         backups.change_all(|snapshot: &mut Snapshot| snapshot.settings.auth = ClientAuth::None)
     }
 
@@ -42,7 +46,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
             .is_some())
     }
 
-    fn archived(&self, backups: &CatalogDraft) -> Result<Vec<ArchivedBackup>, CatalogError> {
+    fn archived(&self, backups: &CatalogWorkingCopy) -> Result<Vec<ArchivedBackup>, CatalogError> {
         let row = |StoredRecord { id, record, .. }: StoredRecord<Snapshot>| {
             ArchivedBackup::snapshot(
                 &id,
@@ -57,12 +61,12 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn receive(
         &self,
-        backups: &CatalogDraft,
+        backups: &CatalogWorkingCopy,
         id: &str,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
     ) -> Result<Option<String>, CatalogError> {
         let manual = |snapshot| Snapshot {
-            source: SnapshotSource::Manual,
+            source: SnapshotTrigger::Manual,
             ..snapshot
         };
         let snapshot = backups.read(id)?.map(manual);
@@ -71,7 +75,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     /// When a region is restored as a copy, fails the cache snapshots in progress. Their object names are not random, so the
     /// original and the copy must not both finish one.
-    fn fork(&self, catalog: &mut CatalogDraft, _: UnixMillis) -> Result<(), CatalogError> {
+    fn fork(&self, catalog: &mut CatalogWorkingCopy, _: UnixMillis) -> Result<(), CatalogError> {
         catalog.change_all(|snapshot: &mut Snapshot| {
             if snapshot.status == SnapshotStatus::Creating {
                 snapshot.status = SnapshotStatus::Failed;
@@ -82,7 +86,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn lose(
         &self,
-        _: &mut CatalogDraft,
+        _: &mut CatalogWorkingCopy,
         backup: &ArchivedBackup,
         _: &BTreeSet<String>,
         _: UnixMillis,
@@ -92,9 +96,9 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn restore(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         now: UnixMillis,
-    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
+    ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
         for stored in catalog.list::<Cache>()? {
             fates.extend(recreate_from_snapshot(catalog, stored, now)?);
@@ -104,10 +108,10 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn survive(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         zone: &ZoneName,
         now: UnixMillis,
-    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
+    ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
         for mut stored in catalog.list::<Cache>()? {
             let cache = &mut stored.record;
@@ -128,14 +132,18 @@ impl RecoveryHooks for CacheDisasterRecovery {
                 }
             };
             catalog.put(&stored.id, &stored.record);
-            fates.push(RecoveryPlan::new(&stored.id, source));
+            fates.push(ResourceRecoveryPlan::new(&stored.id, source));
         }
         Ok(fates)
     }
 
-    fn progress(&self, catalog: &CatalogDraft, id: &str) -> Result<RestoreProgress, CatalogError> {
+    fn progress(
+        &self,
+        catalog: &CatalogWorkingCopy,
+        id: &str,
+    ) -> Result<ResourceRestoreStage, CatalogError> {
         let Some(cache) = catalog.read::<Cache>(id)? else {
-            return Ok(RestoreProgress::Failed(None));
+            return Ok(ResourceRestoreStage::Failed(None));
         };
         let mut members = cache
             .topology
@@ -145,21 +153,19 @@ impl RecoveryHooks for CacheDisasterRecovery {
         let settings = &cache.settings;
         Ok(match cache.status {
             CacheStatus::CreateFailed | CacheStatus::RestoreFailed => {
-                RestoreProgress::Failed(cache.status_detail)
+                ResourceRestoreStage::Failed(cache.status_detail)
             }
-            _ if members.any(|member| member.node.is_none()) => RestoreProgress::Unplaced(format!(
-                "{} {}",
-                settings.engine.as_str(),
-                settings.engine_version
-            )),
-            CacheStatus::Creating => RestoreProgress::UnderWay,
-            _ => RestoreProgress::Back,
+            _ if members.any(|member| member.node.is_none()) => ResourceRestoreStage::Unplaced(
+                format!("{} {}", settings.engine.as_str(), settings.engine_version),
+            ),
+            CacheStatus::Creating => ResourceRestoreStage::UnderWay,
+            _ => ResourceRestoreStage::Back,
         })
     }
 }
 
 fn usable(
-    catalog: &CatalogDraft,
+    catalog: &CatalogWorkingCopy,
 ) -> Result<impl Iterator<Item = StoredRecord<Snapshot>> + use<>, CatalogError> {
     let snapshots = catalog.list::<Snapshot>()?.into_iter();
     Ok(snapshots.filter(|stored| {
@@ -191,7 +197,7 @@ fn keep_zone(shard: &mut Shard, zone: &ZoneName, is_cluster: bool, now: UnixMill
     if !shard.primary_member().is_some_and(is_there) {
         let successor = shard
             .replicas()
-            .find(|(_, member)| is_there(member) && member.state == MemberState::Running);
+            .find(|(_, member)| is_there(member) && member.state == MemberLifecycleState::Running);
         match successor.map(|(number, _)| number) {
             None => return false,
             Some(successor) if is_cluster => shard.takeover = Some(successor),
@@ -214,7 +220,7 @@ fn unplaced(old: &Shard, slots: Vec<SlotRange>, now: UnixMillis) -> Shard {
     let staying = old
         .members
         .iter()
-        .filter(|(_, member)| member.state != MemberState::Leaving);
+        .filter(|(_, member)| member.state != MemberLifecycleState::Leaving);
     let members = staying.map(|(number, old)| {
         let member = ShardMember {
             cluster_id: old.cluster_id.clone(),
@@ -237,10 +243,10 @@ fn unplaced(old: &Shard, slots: Vec<SlotRange>, now: UnixMillis) -> Shard {
 
 /// Schedules a cache to be recreated from its latest snapshot. None for one that was being deleted.
 fn recreate_from_snapshot(
-    catalog: &mut CatalogDraft,
+    catalog: &mut CatalogWorkingCopy,
     stored: StoredRecord<Cache>,
     now: UnixMillis,
-) -> Result<Option<RecoveryPlan>, CatalogError> {
+) -> Result<Option<ResourceRecoveryPlan>, CatalogError> {
     let StoredRecord {
         id,
         record: mut cache,
@@ -259,20 +265,22 @@ fn recreate_from_snapshot(
     });
     let unfit = latest.take_if(|stored| stored.record.shards.len() > cache.topology.shards.len());
     let fate = match (&latest, unfit) {
-        (Some(snapshot), _) => RecoveryPlan {
+        (Some(snapshot), _) => ResourceRecoveryPlan {
             as_of: Some(snapshot.record.created_at),
             objects: objects_of(&snapshot.record),
-            ..RecoveryPlan::new(&id, format!("snapshot {}", snapshot.id))
+            ..ResourceRecoveryPlan::new(&id, format!("snapshot {}", snapshot.id))
         },
-        (_, Some(snapshot)) => RecoveryPlan::new(
+        (_, Some(snapshot)) => ResourceRecoveryPlan::new(
             &id,
             format!(
                 "EMPTY: snapshot {} has more shards. Restore it into a new cache",
                 snapshot.id
             ),
         ),
-        _ if !cache.has_snapshots() => RecoveryPlan::new(&id, "EMPTY: Memcached keeps nothing"),
-        _ => RecoveryPlan::new(&id, RecoveryPlan::EMPTY),
+        _ if !cache.has_snapshots() => {
+            ResourceRecoveryPlan::new(&id, "EMPTY: Memcached keeps nothing")
+        }
+        _ => ResourceRecoveryPlan::new(&id, ResourceRecoveryPlan::EMPTY),
     };
     for (index, shard) in cache.topology.shards.values_mut().enumerate() {
         // Shards that came after the snapshot get their slots by resharding.
@@ -291,15 +299,15 @@ fn recreate_from_snapshot(
     }
     cache
         .orders
-        .retain(|order| matches!(order, CacheOperation::RemoveShards(_)));
+        .retain(|order| matches!(order, QueuedCacheOperation::RemoveShards(_)));
     let stays = cache.desired
-        != DesiredState::Deleted {
+        != DesiredCacheState::Deleted {
             final_snapshot: None,
         };
     if stays {
         cache.restore_from = latest.map(|snapshot| snapshot.id);
         (cache.desired, cache.status, cache.status_detail) =
-            (DesiredState::Running, CacheStatus::Creating, None);
+            (DesiredCacheState::Running, CacheStatus::Creating, None);
     }
     catalog.put(&id, &cache);
     Ok(stays.then_some(fate))

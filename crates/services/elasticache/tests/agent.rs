@@ -14,15 +14,15 @@ use std::time::{Duration, Instant};
 use libtest_mimic::{Arguments, Trial};
 
 use quorate_base::{Epoch, NodeId, RegionName, UnixMillis};
-use quorate_control::{Catalog, Lease, LeaseConfig, Txn};
-use quorate_elasticache::agent::{AgentConfig, AgentHost, InstalledEngines, run_agent};
+use quorate_control::{Catalog, LeaseConfig, NodeLeaseHandle, Txn};
+use quorate_elasticache::agent::{AgentConfig, InstalledEngines, SharedAgentContext, run_agent};
 use quorate_elasticache::model::{
     Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
-    DesiredState, Event, HostEngineList, MemberNumber, MemberState, NodeSentinels, PendingChanges,
-    PlannedSwitchover, Shard, ShardMember, ShardNumber,
+    DesiredCacheState, Event, HostEngineList, MemberLifecycleState, MemberNumber,
+    NodeSentinelAddresses, PendingChanges, PlannedSwitchover, Shard, ShardMember, ShardNumber,
 };
-use quorate_engines::{EngineAccount, find_memcached, find_redis};
-use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap};
+use quorate_engines::{EngineOsAccount, find_memcached, find_redis};
+use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -33,7 +33,7 @@ const NODES: [&str; 3] = ["us-east-1a-1", "us-east-1b-1", "us-east-1c-1"];
 fn main() -> ExitCode {
     let mut args = std::env::args_os().skip(1);
     if args.next().is_some_and(|arg| arg == "guard") {
-        return quorate_engines::supervisor::main(args);
+        return quorate_engines::guard::main(args);
     }
     let mut arguments = Arguments::from_args();
     // Run the tests one at a time: each starts a whole region's engines.
@@ -66,12 +66,12 @@ impl AgentFixture {
         std::fs::set_permissions(folder.path(), open).unwrap();
         let region: RegionName = "us-east-1".parse().unwrap();
         let ca = CertificateAuthority::create(&region).unwrap();
-        let info = |at: usize| NodeInfo {
+        let info = |at: usize| NodeContactInfo {
             id: NODES[at].parse().unwrap(),
             address: SocketAddr::from(([127, 0, u8::try_from(at).unwrap() + 1, 1], 1)),
             voter: true,
         };
-        let map = RegionMap {
+        let map = InitialRegionLayout {
             region,
             nodes: (0..3).map(info).collect(),
         };
@@ -92,15 +92,15 @@ impl AgentFixture {
                 folder: world.folder.path().join(node.id.as_str()),
                 sentinels: true,
             };
-            let host = AgentHost::new(
+            let host = SharedAgentContext::new(
                 config,
                 world.catalog.clone(),
-                Lease::new(LeaseConfig {
+                NodeLeaseHandle::new(LeaseConfig {
                     lease_ms: 3_000,
                     margin_ms: 500,
                 }),
                 identity.engine_issuer().unwrap(),
-                EngineAccount::resolve(None).unwrap(),
+                EngineOsAccount::resolve(None).unwrap(),
                 InstalledEngines {
                     redis: find_redis(&[]).unwrap(),
                     memcached: find_memcached(&[]).unwrap(),
@@ -199,7 +199,7 @@ fn record(kind: CacheKind, engine: CacheEngine, version: &str) -> Cache {
         },
         pending: PendingChanges::default(),
         orders: Vec::new(),
-        desired: DesiredState::Running,
+        desired: DesiredCacheState::Running,
         status: CacheStatus::Creating,
         status_detail: None,
         topology: CacheTopology {
@@ -248,7 +248,7 @@ fn set_and_wait(at: SocketAddr, value: &str) -> String {
 
 fn all_run(shard: &Shard) -> bool {
     let mut members = shard.members.values();
-    members.all(|member| member.state == MemberState::Running)
+    members.all(|member| member.state == MemberLifecycleState::Running)
 }
 
 fn kill_server(folder: &Path, node: &str, member: &str) {
@@ -392,7 +392,7 @@ async fn members_restart_and_go(world: &AgentFixture) {
         .await;
     world
         .change(|cache| {
-            cache.desired = DesiredState::Deleted {
+            cache.desired = DesiredCacheState::Deleted {
                 final_snapshot: None,
             }
         })
@@ -438,7 +438,7 @@ impl AgentFixture {
 
     /// Waits until each Sentinel knows the two other Sentinels and both replicas. Before that, they promote nobody.
     async fn until_guarded(&self) {
-        let knows = |sentinel: &NodeSentinels| {
+        let knows = |sentinel: &NodeSentinelAddresses| {
             let said = cli(
                 sentinel.plain.unwrap(),
                 &[
@@ -460,7 +460,7 @@ impl AgentFixture {
             field("num-slaves") == Some("2") && field("num-other-sentinels") == Some("2")
         };
         self.until("the Sentinels know each other and the replicas", |w| {
-            let sentinels = w.catalog.view().list::<NodeSentinels>().unwrap();
+            let sentinels = w.catalog.view().list::<NodeSentinelAddresses>().unwrap();
             sentinels.len() == NODES.len() && sentinels.iter().all(|s| knows(&s.record))
         })
         .await;

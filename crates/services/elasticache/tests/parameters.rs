@@ -8,9 +8,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use quorate_elasticache::model::{CacheEngine, EngineVersion};
+use quorate_elasticache::model::{CacheEngine, InstalledCacheVersion};
 use quorate_elasticache::offerings::{
-    ConfigDirective, ParameterDefinition, ParameterKind, effective_parameters, family_of,
+    CacheParameterValueType, ConfigDirective, ParameterDefinition, effective_parameters, family_of,
     find_node_type, parameters_of,
 };
 use quorate_engines::find_memcached;
@@ -21,20 +21,21 @@ const DEADLINE: Duration = Duration::from_secs(20);
 fn edges(parameter: &ParameterDefinition) -> Vec<String> {
     let texts = |values: &[&str]| values.iter().map(|value| (*value).to_owned()).collect();
     match parameter.kind {
-        ParameterKind::YesNo => texts(&["yes", "no"]),
-        ParameterKind::Bit => texts(&["0", "1"]),
-        ParameterKind::Integer(first, last) | ParameterKind::ZeroOr(first, last) => {
+        CacheParameterValueType::YesNo => texts(&["yes", "no"]),
+        CacheParameterValueType::Bit => texts(&["0", "1"]),
+        CacheParameterValueType::Integer(first, last)
+        | CacheParameterValueType::ZeroOr(first, last) => {
             vec![first.to_string(), last.to_string()]
         }
-        ParameterKind::Factor => texts(&["1.01", "10.0"]),
-        ParameterKind::Words(words) => texts(words),
-        ParameterKind::Letters(letters) => texts(&[letters, ""]),
-        ParameterKind::Blocked | ParameterKind::Owned => Vec::new(),
+        CacheParameterValueType::Factor => texts(&["1.01", "10.0"]),
+        CacheParameterValueType::Words(words) => texts(words),
+        CacheParameterValueType::Letters(letters) => texts(&[letters, ""]),
+        CacheParameterValueType::Blocked | CacheParameterValueType::Owned => Vec::new(),
     }
 }
 
 struct MemcachedInstallation {
-    version: EngineVersion,
+    version: InstalledCacheVersion,
     program: std::path::PathBuf,
 }
 
@@ -98,7 +99,7 @@ impl MemcachedInstallation {
 fn memcached() -> MemcachedInstallation {
     let found = find_memcached(&[]).unwrap().remove(0);
     MemcachedInstallation {
-        version: EngineVersion {
+        version: InstalledCacheVersion {
             engine: CacheEngine::Memcached,
             version: found.version,
         },

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::TagMap;
+use quorate_wire::framework::TagMap;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{AccountId, RegionName, UnixMillis, ZoneName};
 use quorate_control::Record;
 
-use crate::fault_injector::{Fault, FaultClaim, TargetKind};
+use crate::fault_injector::{ReversibleFault, SharedFaultClaim, TargetKind};
 use crate::offerings::{self, ActionKind};
 use crate::template::ExperimentDefinition;
 use crate::verdict::ObservedEffect;
@@ -22,8 +22,8 @@ pub(crate) struct Experiment {
     pub(crate) tags: TagMap,
     /// Whether the FIS experiment only resolves its targets, and injects no fault: `actionsMode` is `skip-all`.
     pub(crate) is_preview: bool,
-    pub(crate) progress: ExperimentProgress,
-    pub(crate) actions: BTreeMap<String, ExperimentProgress>,
+    pub(crate) progress: ExecutionProgress,
+    pub(crate) actions: BTreeMap<String, ExecutionProgress>,
     /// The resources that the FIS experiment's targets resolved to, by target name. Written before any fault begins.
     pub(crate) resolved: BTreeMap<String, Vec<ResolvedTarget>>,
     pub(crate) created_at: UnixMillis,
@@ -77,7 +77,7 @@ impl ExperimentStatus {
 
 /// The progress of an FIS experiment, or of one of its actions.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct ExperimentProgress {
+pub(crate) struct ExecutionProgress {
     pub(crate) status: ExperimentStatus,
     pub(crate) reason: String,
     pub(crate) started_at: Option<UnixMillis>,
@@ -86,9 +86,9 @@ pub(crate) struct ExperimentProgress {
     pub(crate) findings: BTreeMap<String, ObservedEffect>,
 }
 
-impl ExperimentProgress {
-    pub(crate) fn new(status: ExperimentStatus, reason: &str) -> ExperimentProgress {
-        ExperimentProgress {
+impl ExecutionProgress {
+    pub(crate) fn new(status: ExperimentStatus, reason: &str) -> ExecutionProgress {
+        ExecutionProgress {
             status,
             reason: reason.to_owned(),
             started_at: None,
@@ -136,20 +136,20 @@ impl Experiment {
         id: &str,
         name: &str,
         resource: &ResolvedTarget,
-    ) -> Option<FaultClaim> {
+    ) -> Option<SharedFaultClaim> {
         let action = &self.plan.actions[name];
         let fault = match offerings::offer(&action.action_id)?.deed {
-            ActionKind::InterruptPower => Fault::Power {
+            ActionKind::InterruptPower => ReversibleFault::Power {
                 group: resource.id.clone(),
                 zone: resource.zone.clone()?,
             },
-            ActionKind::PauseReplication => Fault::Isolation(resource.regions.clone()),
+            ActionKind::PauseReplication => ReversibleFault::Isolation(resource.regions.clone()),
             ActionKind::AssertAlarms
             | ActionKind::Wait
             | ActionKind::Failover
             | ActionKind::Reboot => return None,
         };
-        Some(FaultClaim {
+        Some(SharedFaultClaim {
             id: format!("{id}{}", digest(&format!("{name} {}", resource.arn))),
             fault,
             duration: action.duration()?,

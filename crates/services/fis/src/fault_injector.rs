@@ -33,7 +33,7 @@ pub enum TargetKind {
 
 /// A fault that lasts until it is undone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Fault {
+pub enum ReversibleFault {
     /// A simulated power outage: the cache nodes that one replication group has in one zone go down.
     Power {
         /// The id of the replication group.
@@ -47,11 +47,11 @@ pub enum Fault {
 
 /// One FIS action's claim on a fault. A fault that several actions share ends when the last one releases it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FaultClaim {
+pub struct SharedFaultClaim {
     /// The alphanumeric id of this claim on a fault, unique across all regions.
     pub id: String,
     /// The injected fault that the FIS action keeps in force.
-    pub fault: Fault,
+    pub fault: ReversibleFault,
     /// How long the injected fault is meant to last.
     pub duration: Duration,
 }
@@ -76,10 +76,13 @@ pub struct ResourceObservation {
 /// Fault injection and internal observation for one region.
 pub trait FaultInjector: Send + Sync {
     /// Injects a fault. Returns a description of what else the fault affects, which is empty if it affects only its target.
-    fn inject<'a>(&'a self, hold: &'a FaultClaim) -> BoxedFuture<'a, Result<String, FaultError>>;
+    fn inject<'a>(
+        &'a self,
+        hold: &'a SharedFaultClaim,
+    ) -> BoxedFuture<'a, Result<String, FaultError>>;
 
     /// Releases an FIS action's claim on an injected fault. Does nothing if it was never injected, or is already released.
-    fn undo<'a>(&'a self, hold: &'a FaultClaim) -> BoxedFuture<'a, Result<(), FaultError>>;
+    fn undo<'a>(&'a self, hold: &'a SharedFaultClaim) -> BoxedFuture<'a, Result<(), FaultError>>;
 
     /// Polls a resource's state; none when it is gone.
     fn poll<'a>(

@@ -18,6 +18,6 @@ mod verdict;
 
 pub use api::FisService;
 pub use fault_injector::{
-    Fault, FaultClaim, FaultError, FaultInjector, ResourceObservation, TargetKind,
+    FaultError, FaultInjector, ResourceObservation, ReversibleFault, SharedFaultClaim, TargetKind,
 };
 pub use region::FisRegion;

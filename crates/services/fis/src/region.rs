@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_base::{AccountId, RegionName, ZoneName};
 use quorate_control::Catalog;
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use quorate_wire::service::AwsService;
 
 use crate::fault_injector::FaultInjector;

@@ -24,7 +24,7 @@ pub(crate) struct ObservedEffect {
 /// The observations of one resource during an FIS action, accumulated over its polls. Times are milliseconds from the start of the
 /// fault.
 #[derive(Debug)]
-pub(crate) struct ResourceObservations {
+pub(crate) struct AccumulatedObservations {
     before: ResourceObservation,
     last: ResourceObservation,
     last_ms: u64,
@@ -36,9 +36,9 @@ pub(crate) struct ResourceObservations {
     healthy_since_ms: Option<u64>,
 }
 
-impl ResourceObservations {
-    pub(crate) fn new(before: ResourceObservation) -> ResourceObservations {
-        ResourceObservations {
+impl AccumulatedObservations {
+    pub(crate) fn new(before: ResourceObservation) -> AccumulatedObservations {
+        AccumulatedObservations {
             last: before.clone(),
             before,
             last_ms: 0,
@@ -170,8 +170,8 @@ mod tests {
         })
     }
 
-    fn watched(polls: Vec<(u64, Option<ResourceObservation>)>) -> ResourceObservations {
-        let mut watch = ResourceObservations::new(sight("a", true, 2).unwrap());
+    fn watched(polls: Vec<(u64, Option<ResourceObservation>)>) -> AccumulatedObservations {
+        let mut watch = AccumulatedObservations::new(sight("a", true, 2).unwrap());
         watch.end_fault(0);
         for (ms, sight) in polls {
             watch.record_poll(ms, sight);

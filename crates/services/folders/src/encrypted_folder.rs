@@ -10,9 +10,9 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha512;
 
 use quorate_base::NodeId;
-use quorate_control::{Catalog, CatalogError, Lease, RegionSecret, Txn};
+use quorate_control::{Catalog, CatalogError, NodeLeaseHandle, RegionSecret, Txn};
 use quorate_engines::fscrypt::{
-    FolderEncryption, FolderKey, encrypt_folder, encryption_of, forget_key,
+    FolderEncryptionState, FolderKey, encrypt_folder, encryption_of, forget_key,
 };
 use quorate_engines::{EngineError, make_open_dir};
 
@@ -38,7 +38,7 @@ pub enum EncryptionError {
 /// The encryption state of one folder, which need not exist.
 pub struct EncryptedFolder {
     catalog: Catalog,
-    lease: Lease,
+    lease: NodeLeaseHandle,
     folder: PathBuf,
     /// A name that is unique in the region, and independent of the data folder's path. The encryption key is derived from it.
     name: String,
@@ -50,7 +50,12 @@ pub struct EncryptedFolder {
 impl EncryptedFolder {
     /// Creates the handle for encrypting the folder `folder`, whose path ends in `NODE/KIND/NAME`. Does no I/O.
     #[must_use]
-    pub fn new(catalog: &Catalog, lease: &Lease, node: &NodeId, folder: &Path) -> EncryptedFolder {
+    pub fn new(
+        catalog: &Catalog,
+        lease: &NodeLeaseHandle,
+        node: &NodeId,
+        folder: &Path,
+    ) -> EncryptedFolder {
         let part = |up| {
             folder
                 .iter()
@@ -75,7 +80,7 @@ impl EncryptedFolder {
     /// Among other causes, if the key from the catalog does not match the folder's.
     pub async fn unlock(&mut self) -> Result<bool, EncryptionError> {
         let is_locked =
-            !self.is_unlocked && self.encryption()? == Some(FolderEncryption::Encrypted);
+            !self.is_unlocked && self.encryption()? == Some(FolderEncryptionState::Encrypted);
         if is_locked {
             self.fetch_key().await?;
             self.make()?;
@@ -89,7 +94,7 @@ impl EncryptedFolder {
     /// # Errors
     /// As [`EncryptedFolder::unlock`].
     pub async fn unlock_moved(&mut self, moved: &Path) -> Result<(), EncryptionError> {
-        if encryption_of(moved).map_err(self.failed())? == FolderEncryption::Encrypted {
+        if encryption_of(moved).map_err(self.failed())? == FolderEncryptionState::Encrypted {
             self.fetch_key().await?;
         }
         let unlocked = self
@@ -138,15 +143,15 @@ impl EncryptedFolder {
     ) -> Result<(), EncryptionError> {
         self.fetch_key().await?;
         let why = match self.encryption()? {
-            None | Some(FolderEncryption::Encrypted) => {
+            None | Some(FolderEncryptionState::Encrypted) => {
                 self.withdraw();
                 return Ok(());
             }
             Some(_) if self.is_reported => return Ok(()),
-            Some(FolderEncryption::Unsupported) => format!(
+            Some(FolderEncryptionState::Unsupported) => format!(
                 "the node's file system does not encrypt. {REMEDY} Then restore a snapshot."
             ),
-            Some(FolderEncryption::Plain) => String::from(
+            Some(FolderEncryptionState::Plain) => String::from(
                 "they were written before the node could encrypt them. Restore a snapshot to get an encrypted copy.",
             ),
         };
@@ -175,7 +180,7 @@ impl EncryptedFolder {
     }
 
     /// The folder's encryption status; none while there is no folder.
-    fn encryption(&self) -> Result<Option<FolderEncryption>, EngineError> {
+    fn encryption(&self) -> Result<Option<FolderEncryptionState>, EngineError> {
         match encryption_of(&self.folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             found => found.map(Some).map_err(self.failed()),
@@ -233,7 +238,7 @@ mod tests {
             "folders",
             "fake-secret".into(),
         ));
-        let lease = Lease::new(Default::default());
+        let lease = NodeLeaseHandle::new(Default::default());
         let node = "us-east-1a-1".parse().unwrap();
         for folder in ["data/instances/db-FAKE", "moved/here/instances/db-FAKE"] {
             let mut encrypt = EncryptedFolder::new(&catalog, &lease, &node, Path::new(folder));

@@ -3,7 +3,7 @@
 //! Must not know what a folder holds, nor any service's records.
 
 mod encrypted_folder;
-mod required_encryption;
+mod required_storage_encryption;
 
 pub use encrypted_folder::{EncryptedFolder, EncryptionError, REMEDY, UNENCRYPTED};
-pub use required_encryption::refusal;
+pub use required_storage_encryption::refusal;

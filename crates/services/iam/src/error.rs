@@ -1,17 +1,17 @@
 //! The errors of IAM and STS.
 
 use http::StatusCode;
-use quorate_wire::frame::{ApiCallError, ErrorCodeTable};
+use quorate_wire::framework::{ApiCallError, ErrorCodeTable};
 
-use quorate_control::{CatalogError, MaybeConflict};
+use quorate_control::{CatalogError, ConflictAwareError};
 use quorate_policy::MalformedPolicy;
-use quorate_wire::error::{FrontDoorError, InputError, UNAVAILABLE, absent, bad};
+use quorate_wire::error::{ApiListenerError, ParameterError, UNAVAILABLE, absent, bad};
 use quorate_wire::query::QueryError;
 
 pub(crate) type Result<T, E = IamError> = std::result::Result<T, E>;
 
 quorate_wire::error_table!(IamError {
-    Frame(error: FrontDoorError) => (error.status, error.code), "{}", error.message;
+    Frame(error: ApiListenerError) => (error.status, error.code), "{}", error.message;
     Query(error: QueryError) => (error.status(), error.code()), "{error}";
     Catalog(error: CatalogError) => UNAVAILABLE, "{error}";
     Invalid(why: String) => bad("ValidationError"), "{why}";
@@ -71,16 +71,16 @@ impl From<MalformedPolicy> for IamError {
     }
 }
 
-impl From<InputError> for IamError {
-    fn from(error: InputError) -> IamError {
+impl From<ParameterError> for IamError {
+    fn from(error: ParameterError) -> IamError {
         IamError::Invalid(error.to_string())
     }
 }
 
-impl From<IamError> for FrontDoorError {
-    fn from(error: IamError) -> FrontDoorError {
+impl From<IamError> for ApiListenerError {
+    fn from(error: IamError) -> ApiListenerError {
         let (status, code) = error.wire();
-        FrontDoorError {
+        ApiListenerError {
             status,
             code,
             message: error.to_string(),
@@ -88,7 +88,7 @@ impl From<IamError> for FrontDoorError {
     }
 }
 
-impl MaybeConflict for IamError {
+impl ConflictAwareError for IamError {
     fn is_conflict(&self) -> bool {
         matches!(self, IamError::Catalog(error) if error.is_conflict())
     }

@@ -2,7 +2,7 @@
 //!
 //! Must not know any other service's resources: each service names what its calls need (`docs/design/security.md`).
 
-mod account;
+mod account_snapshot;
 mod api;
 mod authorization;
 mod directory;
@@ -10,12 +10,12 @@ mod error;
 mod limited_keys;
 mod managed_policies;
 mod model;
-mod session;
+mod session_token;
 
-pub use account::AccountSnapshot;
+pub use account_snapshot::AccountSnapshot;
 pub use api::{IamService, StsService};
-pub use authorization::{AuthenticatedCaller, Authorizer, PolicyEnforcement};
-pub use directory::{AccessKey, IamDirectory};
+pub use authorization::{AuthenticatedCaller, Authorizer, PolicyEnforcementMode};
+pub use directory::{IamDirectory, ResolvedAccessKey};
 pub use error::IamError;
-pub use limited_keys::{KeyPermissions, UserKey};
-pub use model::{AccessKeyRecord, generate_key};
+pub use limited_keys::{LimitedAccessKey, LimitedKeyScope};
+pub use model::{AdminAccessKeyRecord, generate_key};

@@ -5,7 +5,7 @@ use serde_json::json;
 use quorate_base::{AccountId, UnixMillis};
 use quorate_policy::{Policy, PolicyDocumentKind as PolicyKind};
 
-use crate::account::AccountSnapshot;
+use crate::account_snapshot::AccountSnapshot;
 use crate::error::{Result, require};
 use crate::managed_policies::READS;
 use crate::model::{EntityKind, IamEntity, generate_id};
@@ -23,7 +23,7 @@ const ITEM_WRITES: &[&str] = &[
 
 /// The permissions of a new key.
 #[derive(Debug, Default)]
-pub struct KeyPermissions {
+pub struct LimitedKeyScope {
     /// Whether the new access key may only read.
     pub is_read_only: bool,
     /// The services that the new access key may call, by the prefixes of their IAM actions, as in `rds`.
@@ -33,7 +33,7 @@ pub struct KeyPermissions {
 }
 
 /// An IAM user's access key.
-pub struct UserKey {
+pub struct LimitedAccessKey {
     /// The access key id.
     pub id: String,
     /// The secret access key.
@@ -46,7 +46,7 @@ pub struct UserKey {
     pub created_at: UnixMillis,
 }
 
-impl KeyPermissions {
+impl LimitedKeyScope {
     fn document(&self, account: &AccountId) -> Result<String> {
         let reads = |prefix: &str| {
             Vec::from_iter(
@@ -94,9 +94,9 @@ impl KeyPermissions {
     }
 }
 
-fn describe(user: &IamEntity, id: &str) -> UserKey {
+fn describe(user: &IamEntity, id: &str) -> LimitedAccessKey {
     let key = &user.keys[id];
-    UserKey {
+    LimitedAccessKey {
         id: id.to_owned(),
         secret: key.secret.clone(),
         user: user.name.clone(),
@@ -114,8 +114,8 @@ impl AccountSnapshot {
         &mut self,
         account: &AccountId,
         name: Option<&str>,
-        limits: &KeyPermissions,
-    ) -> Result<UserKey> {
+        limits: &LimitedKeyScope,
+    ) -> Result<LimitedAccessKey> {
         let name = name.map_or_else(|| generate_id("key-", 8).to_lowercase(), str::to_owned);
         let mut user = IamEntity::new(EntityKind::User, account.as_str(), PATH, &name);
         user.inline
@@ -128,7 +128,7 @@ impl AccountSnapshot {
 
     /// The keys of all users.
     #[must_use]
-    pub fn user_keys(&self) -> Vec<UserKey> {
+    pub fn user_keys(&self) -> Vec<LimitedAccessKey> {
         self.all()
             .flat_map(|user| user.keys.keys().map(move |id| describe(user, id)))
             .collect()

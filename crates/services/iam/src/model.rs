@@ -12,7 +12,7 @@ use quorate_control::Record;
 ///
 /// Older releases give all permissions to each key of this table, so a limited key is never stored here.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct AccessKeyRecord {
+pub struct AdminAccessKeyRecord {
     /// The secret access key, as it is: signatures are computed from it.
     pub secret: String,
     /// The AWS account that owns the access key.
@@ -21,7 +21,7 @@ pub struct AccessKeyRecord {
     pub created_at: UnixMillis,
 }
 
-impl Record for AccessKeyRecord {
+impl Record for AdminAccessKeyRecord {
     const TABLE: &'static str = "iam/access-key";
     const VERSION: u32 = 1;
 }
@@ -60,7 +60,7 @@ pub(crate) enum EntityKind {
 }
 
 /// The names that the IAM API uses for one kind of entity.
-pub(crate) struct EntityApiNames {
+pub(crate) struct EntityKindApiNames {
     pub(crate) noun: &'static str,
     pub(crate) plural: &'static str,
     pub(crate) in_arn: &'static str,
@@ -70,7 +70,7 @@ pub(crate) struct EntityApiNames {
 }
 
 impl EntityKind {
-    pub(crate) fn words(self) -> EntityApiNames {
+    pub(crate) fn words(self) -> EntityKindApiNames {
         let [noun, plural, in_arn, name, id, id_prefix] = match self {
             EntityKind::User => ["User", "Users", "user", "UserName", "UserId", "AIDA"],
             EntityKind::Group => ["Group", "Groups", "group", "GroupName", "GroupId", "AGPA"],
@@ -84,7 +84,7 @@ impl EntityKind {
                 "ANPA",
             ],
         };
-        EntityApiNames {
+        EntityKindApiNames {
             noun,
             plural,
             in_arn,

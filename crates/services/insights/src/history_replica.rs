@@ -9,13 +9,13 @@ use std::time::Duration;
 use quorate_base::{NodeId, UnixMillis};
 use quorate_cipher::Cipher;
 use quorate_rds::monitored_instances::MonitoredInstance;
-use quorate_region::NodeInfo;
+use quorate_region::NodeContactInfo;
 use quorate_region::transport::{RpcClient, RpcRouter};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::contributors::{RETENTION_DAYS, resource_of, rules};
-use crate::region::{CALL_TIMEOUT, InsightsRegion, READ, TEXT, WRITE};
+use crate::contributor_insights::{RETENTION_DAYS, resource_of, rules};
+use crate::region_history::{CALL_TIMEOUT, InsightsRegion, READ, TEXT, WRITE};
 use crate::store::{BYTES_MAX, HOUR_S, HistoryStore};
 
 const DIGESTS: &str = "insights.digests";
@@ -120,7 +120,7 @@ impl HistoryReplica {
 
     async fn fetch(
         &self,
-        peer: &NodeInfo,
+        peer: &NodeContactInfo,
         caller: &RpcClient,
         resource: &str,
         first_hour: u64,

@@ -3,21 +3,21 @@
 //! Invariant: a statement loses its literals on the node that reads it. Must not know how an engine is run.
 
 mod api;
-mod contributors;
+mod contributor_insights;
+mod current_sessions;
 mod history_replica;
 mod load;
+mod load_grouping;
 mod overview;
-mod query;
-mod region;
+mod region_history;
 mod sampler;
-mod sessions;
 mod statement_redaction;
 mod store;
 
-pub use api::{InsightsService, SessionsService};
-pub use contributors::store_hot_keys;
+pub use api::{InsightsService, LiveSessionsService};
+pub use contributor_insights::store_hot_keys;
+pub use current_sessions::route_sessions;
 pub use history_replica::HistoryReplica;
 pub use overview::LoadOverview;
-pub use region::InsightsRegion;
+pub use region_history::InsightsRegion;
 pub use sampler::sample_sessions;
-pub use sessions::route_sessions;

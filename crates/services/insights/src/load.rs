@@ -38,7 +38,7 @@ pub(crate) struct PeriodSamples {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DatabaseLoad {
+pub(crate) struct LoadTimeSeries {
     /// The session counts of each time slot, keyed by the slot's first second.
     pub(crate) slots: BTreeMap<u64, PeriodSamples>,
     pub(crate) keys: BTreeMap<u64, SessionDimensions>,
@@ -73,7 +73,7 @@ impl QueryTimeRange {
 /// The most characters of a statement in lists. As at AWS, only `GetDimensionKeyDetails` returns more.
 const LISTED_CHARS_MAX: usize = 500;
 
-impl DatabaseLoad {
+impl LoadTimeSeries {
     pub(crate) fn add_sample(
         &mut self,
         at_s: u64,
@@ -93,7 +93,7 @@ impl DatabaseLoad {
     }
 
     /// Merges in another zone's copy of the same session samples. The higher count wins, so merging is commutative and idempotent.
-    pub(crate) fn merge(&mut self, other: DatabaseLoad) {
+    pub(crate) fn merge(&mut self, other: LoadTimeSeries) {
         for (at_s, slot) in other.slots {
             let own = self.slots.entry(at_s).or_default();
             own.samples = own.samples.max(slot.samples);
@@ -108,7 +108,7 @@ impl DatabaseLoad {
     }
 
     /// Aggregates the per-second samples of `stored` into this load's periods.
-    pub(crate) fn add_periods(&mut self, stored: &DatabaseLoad, span: &QueryTimeRange) {
+    pub(crate) fn add_periods(&mut self, stored: &LoadTimeSeries, span: &QueryTimeRange) {
         for (at_s, slot) in stored.slots.range(span.seconds.clone()) {
             let period = self
                 .slots

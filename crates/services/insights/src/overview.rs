@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_rds::monitored_instances::MonitoredInstance;
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde::Serialize;
 
-use crate::load::{DatabaseLoad, QueryTimeRange};
-use crate::query::{LoadDimension, LoadGroup};
-use crate::region::InsightsRegion;
-use crate::sessions::{BACKUP, CPU, IDLE, QUORUM, RedactedSession, STANDBY};
+use crate::current_sessions::{BACKUP, CPU, IDLE, QUORUM, RedactedSession, STANDBY};
+use crate::load::{LoadTimeSeries, QueryTimeRange};
+use crate::load_grouping::{DimensionKeyGroup, LoadDimension};
+use crate::region_history::InsightsRegion;
 
 const LISTED_MAX: usize = 25;
 /// The least time that a lock wait or an idle transaction must last to be reported.
@@ -43,7 +43,11 @@ pub struct LoadShare {
     pub load: f64,
 }
 
-fn shares(load: &DatabaseLoad, of: &LoadGroup, dimension: &str) -> Vec<(LoadGroup, LoadShare)> {
+fn shares(
+    load: &LoadTimeSeries,
+    of: &DimensionKeyGroup,
+    dimension: &str,
+) -> Vec<(DimensionKeyGroup, LoadShare)> {
     let by = LoadDimension::find(dimension).expect("callers name listed dimensions");
     of.top(load, &[by], LISTED_MAX)
         .into_iter()
@@ -89,7 +93,7 @@ impl InsightsRegion {
             .flatten(),
         );
         let [waits, statements] = [WAIT, STATEMENT].map(|by| {
-            shares(&load, &LoadGroup::filtered(&load, &[]), by)
+            shares(&load, &DimensionKeyGroup::filtered(&load, &[]), by)
                 .into_iter()
                 .map(|(_, share)| share)
                 .collect()
@@ -166,8 +170,8 @@ fn idle_transaction(sessions: &[RedactedSession]) -> Option<String> {
     ))
 }
 
-fn main_load(load: &DatabaseLoad) -> Option<String> {
-    let all = LoadGroup::filtered(load, &[]);
+fn main_load(load: &LoadTimeSeries) -> Option<String> {
+    let all = DimensionKeyGroup::filtered(load, &[]);
     let total = Some(all.average(load)).filter(|total| *total >= LOAD_MIN)?;
     let (part, wait) = shares(load, &all, WAIT).into_iter().next()?;
     let (_, statement) = shares(load, &part, STATEMENT).into_iter().next()?;

@@ -11,13 +11,13 @@ use quorate_metrics::{MetricSubject, SampleSummary};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::Instance;
 use quorate_rds::monitored_instances::MonitoredInstance;
-use quorate_rds_agent::AgentHost;
+use quorate_rds_agent::NodeAgentContext;
 use tokio::task::JoinSet;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::load::{DatabaseLoad, SessionDimensions};
-use crate::region::InsightsRegion;
-use crate::sessions::{CPU, RedactedSession, connect};
+use crate::current_sessions::{CPU, RedactedSession, connect};
+use crate::load::{LoadTimeSeries, SessionDimensions};
+use crate::region_history::InsightsRegion;
 use crate::store::HOUR_S;
 
 /// The seconds of session samples in one batch, which a node loses if it dies. It divides an hour, so that a batch belongs to one
@@ -27,7 +27,7 @@ const BATCH_S: u64 = 5;
 const KEYS_MAX: usize = 4_000;
 
 /// Samples until the future is dropped. Each engine has a task, so that one that hangs holds up no other.
-pub async fn sample_sessions(host: Arc<AgentHost>, region: InsightsRegion) {
+pub async fn sample_sessions(host: Arc<NodeAgentContext>, region: InsightsRegion) {
     let view = host.catalog.view();
     let mut changes = view.watch(&[key_of::<Instance>(""), key_of::<Cluster>("")]);
     let mut tasks: Vec<(MonitoredInstance, JoinSet<()>)> = Vec::new();
@@ -57,9 +57,9 @@ pub async fn sample_sessions(host: Arc<AgentHost>, region: InsightsRegion) {
     }
 }
 
-async fn sample(host: Arc<AgentHost>, region: InsightsRegion, instance: MonitoredInstance) {
+async fn sample(host: Arc<NodeAgentContext>, region: InsightsRegion, instance: MonitoredInstance) {
     let mut monitor = None;
-    let mut batch = DatabaseLoad::default();
+    let mut batch = LoadTimeSeries::default();
     let mut keys = BTreeSet::new();
     let mut last_s = 0;
     loop {
@@ -91,7 +91,7 @@ async fn sample(host: Arc<AgentHost>, region: InsightsRegion, instance: Monitore
 }
 
 async fn active(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     instance: &MonitoredInstance,
     kept: &mut Option<Box<dyn SessionMonitor>>,
 ) -> Result<Vec<RedactedSession>, String> {
@@ -136,7 +136,12 @@ fn keyed(session: RedactedSession, known: &mut BTreeSet<u64>) -> (SessionDimensi
     (key, session.statement)
 }
 
-fn report(host: &AgentHost, instance: &MonitoredInstance, batch: &DatabaseLoad, at_s: u64) {
+fn report(
+    host: &NodeAgentContext,
+    instance: &MonitoredInstance,
+    batch: &LoadTimeSeries,
+    at_s: u64,
+) {
     let subject = MetricSubject::new("AWS/RDS").with("DBInstanceIdentifier", &instance.name);
     for slot in batch.slots.values() {
         let all: u64 = slot.counts.values().sum();
@@ -168,7 +173,7 @@ mod tests {
     #[test]
     fn endless_new_statements_are_counted_within_the_bound() {
         let mut known = BTreeSet::new();
-        let mut load = DatabaseLoad::default();
+        let mut load = LoadTimeSeries::default();
         load.add_sample(
             0,
             (0..2 * KEYS_MAX).map(|n| {

@@ -1,6 +1,6 @@
 //! A statement without its literals and comments. Engines cut long statements short, so no parser would take them.
 
-use quorate_sql_lexer::{Dialect, TokenKind, Tokens};
+use quorate_sql_lexer::{Dialect, SqlTokenIterator, TokenKind};
 
 const BYTES_MAX: usize = 4_096;
 const MORE: &str = ", ...";
@@ -12,7 +12,10 @@ enum StatementToken<'a> {
 }
 
 /// Takes the next token, or all tokens of a literal such as `12.5e3`, `$1` or `N'a'`.
-fn next_piece<'a>(tokens: &mut Tokens<'a>, dialect: Dialect) -> Option<StatementToken<'a>> {
+fn next_piece<'a>(
+    tokens: &mut SqlTokenIterator<'a>,
+    dialect: Dialect,
+) -> Option<StatementToken<'a>> {
     let token = tokens.next()?;
     Some(match (token.kind, token.raw) {
         (TokenKind::Blank, _) => StatementToken::Space,
@@ -54,7 +57,7 @@ fn fold(out: &mut String, start: usize) {
 
 pub(crate) fn without_literals(text: &str, dialect: Dialect) -> String {
     let mut out = String::new();
-    let mut tokens = Tokens::new(text.as_bytes(), dialect).hiding_strings();
+    let mut tokens = SqlTokenIterator::new(text.as_bytes(), dialect).hiding_strings();
     while out.len() < BYTES_MAX
         && let Some(piece) = next_piece(&mut tokens, dialect)
     {

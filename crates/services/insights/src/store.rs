@@ -1,5 +1,5 @@
 //! The Performance Insights history on one catalog voter's disk. Each file, `RESOURCE/HOUR-DIGEST.v1`, is a compressed and
-//! encrypted `DatabaseLoad`. Every method blocks.
+//! encrypted `LoadTimeSeries`. Every method blocks.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,7 +9,7 @@ use std::sync::RwLock;
 
 use quorate_cipher::Cipher;
 
-use crate::load::{DatabaseLoad, QueryTimeRange};
+use crate::load::{LoadTimeSeries, QueryTimeRange};
 
 pub(crate) const HOUR_S: u64 = 3_600;
 /// A later format gets another file extension, so that this release leaves its files alone.
@@ -79,7 +79,11 @@ impl HistoryStore {
 
     /// Stores one hour's session samples, without fsync. Two other zones have them too, and databases' commits must not wait behind
     /// them.
-    pub(crate) fn write(&self, resource: &str, load: &DatabaseLoad) -> io::Result<Option<PathBuf>> {
+    pub(crate) fn write(
+        &self,
+        resource: &str,
+        load: &LoadTimeSeries,
+    ) -> io::Result<Option<PathBuf>> {
         let Some(at_s) = load.slots.keys().next() else {
             return Ok(None);
         };
@@ -93,8 +97,8 @@ impl HistoryStore {
         Ok(Some(path))
     }
 
-    fn load(&self, files: &[(PathBuf, u64)]) -> io::Result<DatabaseLoad> {
-        let mut all = DatabaseLoad::default();
+    fn load(&self, files: &[(PathBuf, u64)]) -> io::Result<LoadTimeSeries> {
+        let mut all = LoadTimeSeries::default();
         for (path, _) in files {
             match self.cipher.decrypt(CONTEXT, &fs::read(path)?) {
                 Ok(packed) => all.merge(
@@ -115,9 +119,9 @@ impl HistoryStore {
         &self,
         resource: &str,
         span: &QueryTimeRange,
-    ) -> io::Result<Option<DatabaseLoad>> {
+    ) -> io::Result<Option<LoadTimeSeries>> {
         let _reading = self.files.read().expect("no holder panics");
-        let mut periods = DatabaseLoad::default();
+        let mut periods = LoadTimeSeries::default();
         for (_, files) in self
             .hours(resource)?
             .range(span.seconds.start / HOUR_S..=span.seconds.end / HOUR_S)
@@ -150,7 +154,7 @@ impl HistoryStore {
             .transpose()
     }
 
-    pub(crate) fn hour(&self, resource: &str, hour: u64) -> io::Result<DatabaseLoad> {
+    pub(crate) fn hour(&self, resource: &str, hour: u64) -> io::Result<LoadTimeSeries> {
         let _reading = self.files.read().expect("no holder panics");
         self.load(&self.hours(resource)?.remove(&hour).unwrap_or_default())
     }
@@ -227,8 +231,8 @@ mod tests {
     use super::*;
     use crate::load::SessionDimensions;
 
-    fn second(at_s: u64) -> DatabaseLoad {
-        let mut load = DatabaseLoad::default();
+    fn second(at_s: u64) -> LoadTimeSeries {
+        let mut load = LoadTimeSeries::default();
         load.add_sample(
             at_s,
             [(
@@ -244,7 +248,7 @@ mod tests {
 
     #[test]
     fn format_1_is_read() {
-        let load: DatabaseLoad = postcard::from_bytes(&[
+        let load: LoadTimeSeries = postcard::from_bytes(&[
             1, 5, 1, 0, 1, 9, 2, 1, 9, 1, b'w', 7, 1, b'u', 1, b'h', 1, b'd', 1, b'a', 1, b's', 1,
             1, b'k', 1, 7, 1, b'x',
         ])

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_cipher::Key;
+use quorate_cipher::EncryptionKey;
 
 use crate::key::KeyMaterial;
 
@@ -16,13 +16,13 @@ const KEY_ID_BYTES: usize = 36;
 
 pub(crate) type EncryptionContext = BTreeMap<String, String>;
 
-pub(crate) struct Ciphertext<'a> {
+pub(crate) struct ParsedCiphertextBlob<'a> {
     pub(crate) key_id: &'a str,
     generation: u32,
     encrypted: &'a [u8],
 }
 
-impl Ciphertext<'_> {
+impl ParsedCiphertextBlob<'_> {
     pub(crate) fn encrypt(
         key_id: &str,
         materials: &[KeyMaterial],
@@ -44,10 +44,10 @@ impl Ciphertext<'_> {
     }
 
     /// Parses a `CiphertextBlob`; none for bytes that Quorate did not make.
-    pub(crate) fn parse(blob: &[u8]) -> Option<Ciphertext<'_>> {
+    pub(crate) fn parse(blob: &[u8]) -> Option<ParsedCiphertextBlob<'_>> {
         let (key_id, rest) = blob.strip_prefix(MAGIC)?.split_at_checked(KEY_ID_BYTES)?;
         let (generation, encrypted) = rest.split_first_chunk()?;
-        Some(Ciphertext {
+        Some(ParsedCiphertextBlob {
             key_id: str::from_utf8(key_id).ok()?,
             generation: u32::from_be_bytes(*generation),
             encrypted,
@@ -67,7 +67,7 @@ impl Ciphertext<'_> {
     }
 }
 
-fn encryption_key(material: &KeyMaterial, context: &EncryptionContext) -> Key {
+fn encryption_key(material: &KeyMaterial, context: &EncryptionContext) -> EncryptionKey {
     let mut purpose = Vec::new();
     for text in context.iter().flat_map(|(name, value)| [name, value]) {
         purpose.extend((text.len() as u64).to_be_bytes());

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Controller, NodeRoster, PlannedChange, StoredRecord, View};
+use quorate_control::{
+    CatalogError, Controller, NodeRoster, PlannedCatalogChange, StoredRecord, View,
+};
 
 use crate::key::{KeyMaterial, KeyState, KmsKey, RotationSchedule};
-use crate::names::Alias;
+use crate::key_identifiers::Alias;
 use crate::unusable_keys::write_key;
 
 const POLL_EVERY: Duration = Duration::from_secs(60);
@@ -15,7 +17,11 @@ const POLL_EVERY: Duration = Duration::from_secs(60);
 pub struct KeyController;
 
 impl Controller for KeyController {
-    fn plans(&mut self, view: &View, _: NodeRoster) -> Result<Vec<PlannedChange>, CatalogError> {
+    fn plans(
+        &mut self,
+        view: &View,
+        _: NodeRoster,
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let now = UnixMillis::now();
         let due = view.select(|key: &KmsKey| match key.state {
             KeyState::Enabled => key.rotation.is_some_and(|rotation| rotation.due() <= now),
@@ -38,14 +44,14 @@ fn plan_rotation(
     view: &View,
     stored: &StoredRecord<KmsKey>,
     now: UnixMillis,
-) -> Result<PlannedChange, CatalogError> {
+) -> Result<PlannedCatalogChange, CatalogError> {
     let mut key = stored.record.clone();
     key.materials.push(KeyMaterial::random(now));
     key.rotation = key.rotation.map(|rotation| RotationSchedule {
         since: now,
         ..rotation
     });
-    Ok(PlannedChange {
+    Ok(PlannedCatalogChange {
         txn: write_key(view, stored, Some(&key), now)?,
         what: format!("key {}: rotated", stored.id),
     })
@@ -55,12 +61,12 @@ fn plan_deletion(
     view: &View,
     stored: &StoredRecord<KmsKey>,
     now: UnixMillis,
-) -> Result<PlannedChange, CatalogError> {
+) -> Result<PlannedCatalogChange, CatalogError> {
     let mut txn = write_key(view, stored, None, now)?;
     for alias in view.select(|alias: &Alias| alias.target == stored.id)? {
         txn = txn.remove(&alias);
     }
-    Ok(PlannedChange {
+    Ok(PlannedCatalogChange {
         txn,
         what: format!("key {}: deleted", stored.id),
     })

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 use quorate_control::Record;
 
-use crate::access::KeyPolicyAndGrants;
+use crate::policy_and_grants::KeyPolicyAndGrants;
 
 /// The `KeySpec` and the encryption algorithm of every KMS key.
 pub(crate) const SYMMETRIC: &str = "SYMMETRIC_DEFAULT";
@@ -44,7 +44,7 @@ pub(crate) enum KeyState {
 /// One generation of a key's secret.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct KeyMaterial {
-    pub(crate) secret: quorate_cipher::Key,
+    pub(crate) secret: quorate_cipher::EncryptionKey,
     pub(crate) created_at: UnixMillis,
     pub(crate) is_on_demand: bool,
 }
@@ -52,7 +52,7 @@ pub(crate) struct KeyMaterial {
 impl KeyMaterial {
     pub(crate) fn random(created_at: UnixMillis) -> KeyMaterial {
         KeyMaterial {
-            secret: quorate_cipher::Key::random(),
+            secret: quorate_cipher::EncryptionKey::random(),
             created_at,
             is_on_demand: false,
         }

@@ -1,11 +1,11 @@
 //! Permissions on a key, for KMS's own calls and for the services that use a key for their caller.
 
 use quorate_control::{CatalogError, StoredRecord, View};
-use quorate_wire::access::RequiredPermission;
-use quorate_wire::access::{AllowRequirement, OwnerLookup, condition_keys};
+use quorate_wire::call_permissions::RequiredPermission;
+use quorate_wire::call_permissions::{ExplicitAllowRequirement, OwnerDataToFetch, condition_keys};
 
 use crate::key::{KmsKey, SYMMETRIC};
-use crate::names::{Alias, find};
+use crate::key_identifiers::{Alias, find};
 
 /// Adds the condition keys that are the same for all our KMS keys, such as the key spec and usage.
 pub(crate) fn with_spec(need: RequiredPermission) -> RequiredPermission {
@@ -143,7 +143,7 @@ impl CallingService<'_> {
             );
             let need = with_spec(need).key(condition_keys::kms::ResourceAliases, [&alias]);
             self.describe(need)
-                .demanding(AllowRequirement::NoDenyIfStrict)
+                .demanding(ExplicitAllowRequirement::NoDenyIfStrict)
         };
         operations.iter().map(need).collect()
     }
@@ -160,7 +160,7 @@ impl CallingService<'_> {
     ) -> Result<Vec<RequiredPermission>, CatalogError> {
         let needs = self.needs(view, key, operations)?.into_iter();
         Ok(needs
-            .map(|need| need.demanding(AllowRequirement::AllowIfStrict))
+            .map(|need| need.demanding(ExplicitAllowRequirement::AllowIfStrict))
             .collect())
     }
 
@@ -168,8 +168,8 @@ impl CallingService<'_> {
     #[must_use]
     pub fn foreign_need(&self, key_arn: &str, operation: &str) -> RequiredPermission {
         let need = self.describe(RequiredPermission::new(format!("kms:{operation}"), key_arn));
-        need.demanding(AllowRequirement::AllowIfStrict)
-            .looked_up(OwnerLookup::Resource)
+        need.demanding(ExplicitAllowRequirement::AllowIfStrict)
+            .looked_up(OwnerDataToFetch::Resource)
     }
 
     fn describe(&self, need: RequiredPermission) -> RequiredPermission {

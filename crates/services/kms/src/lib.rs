@@ -2,16 +2,16 @@
 //!
 //! Owns keys and their states. Must not know which resources name a key, or how stored bytes are encrypted.
 
-mod access;
 mod api;
 mod ciphertext;
 mod controller;
 mod key;
+mod key_identifiers;
 mod key_permissions;
-mod names;
+mod policy_and_grants;
 mod unusable_keys;
 
 pub use api::KmsService;
 pub use controller::KeyController;
 pub use key_permissions::{CallingService, complete, key_arn};
-pub use unusable_keys::{KeyError, UnusableKeyCause, UnusableKeyRecord, bind, require_usable};
+pub use unusable_keys::{KeyUseError, UnusableKeyCause, UnusableKeyRecord, bind, require_usable};

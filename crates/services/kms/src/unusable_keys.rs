@@ -12,7 +12,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Record, StoredRecord, Txn, View};
 
 use crate::key::{KeyState, KmsKey};
-use crate::names::{PerKeyRecord, find};
+use crate::key_identifiers::{KeyScopedRecord, find};
 
 /// The error message for a key that is not enabled. Other regions match this text, so it must not change.
 const LOCKED: &str = "The KMS key is not accessible: ";
@@ -44,7 +44,7 @@ impl Record for UnusableKeyRecord {
     const VERSION: u32 = 1;
 }
 
-impl PerKeyRecord for UnusableKeyRecord {
+impl KeyScopedRecord for UnusableKeyRecord {
     fn key_arn(&self) -> &str {
         &self.arn
     }
@@ -83,7 +83,7 @@ impl fmt::Display for UnusableKeyRecord {
 
 /// The error that another service gets when it cannot use a KMS key.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum KeyError {
+pub enum KeyUseError {
     /// The KMS key is not enabled.
     #[error("{LOCKED}{0}")]
     Locked(UnusableKeyRecord),
@@ -92,8 +92,8 @@ pub enum KeyError {
     Catalog(#[from] CatalogError),
 }
 
-impl KeyError {
-    /// Whether another region's error is a [`KeyError::Locked`]. Errors cross links as text.
+impl KeyUseError {
+    /// Whether another region's error is a [`KeyUseError::Locked`]. Errors cross links as text.
     #[must_use]
     pub fn is_lock(message: &str) -> bool {
         message.starts_with(LOCKED)
@@ -103,17 +103,17 @@ impl KeyError {
 /// Refuses a resource whose KMS key is not enabled.
 ///
 /// # Errors
-/// As [`KeyError`].
-pub fn require_usable(view: &View, key: Option<&str>) -> Result<(), KeyError> {
-    UnusableKeyRecord::of(view, key)?.map_or(Ok(()), |lock| Err(KeyError::Locked(lock)))
+/// As [`KeyUseError`].
+pub fn require_usable(view: &View, key: Option<&str>) -> Result<(), KeyUseError> {
+    UnusableKeyRecord::of(view, key)?.map_or(Ok(()), |lock| Err(KeyUseError::Locked(lock)))
 }
 
 /// The name that a resource stores for a KMS key. For a key in this region it is the ARN, so that an alias may later move to
 /// another key. An unknown name stays as it is.
 ///
 /// # Errors
-/// As [`KeyError`].
-pub fn bind(view: &View, name: &str) -> Result<String, KeyError> {
+/// As [`KeyUseError`].
+pub fn bind(view: &View, name: &str) -> Result<String, KeyUseError> {
     require_usable(view, Some(name))?;
     Ok(find::<KmsKey>(view, name)?.map_or_else(|| name.to_owned(), |key| key.record.arn))
 }

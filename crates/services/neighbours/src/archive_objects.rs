@@ -10,12 +10,12 @@ use quorate_control::Catalog;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use quorate_archive::{Archive, ArchiveError, ObjectInfo, ObjectName};
+use quorate_archive::{Archive, ArchiveError, ObjectFingerprint, ObjectName};
 use quorate_cipher::ScratchFile;
-use quorate_control::RegionLinks;
+use quorate_control::CrossRegionCaller;
 use quorate_region::transport::RpcRouter;
 
-use crate::BackupShares;
+use crate::RegionBackupShares;
 use crate::region_client::{NeighbourError, NeighbourRegion};
 
 const PART: &str = "archive.part";
@@ -26,14 +26,14 @@ const PARTS_IN_FLIGHT: usize = 3;
 
 #[derive(Serialize, Deserialize)]
 enum ObjectPartReply {
-    Read(ObjectInfo, Bytes),
+    Read(ObjectFingerprint, Bytes),
     Lost(String),
     Failed(String),
 }
 
-/// Lets other regions read the objects of this node's archive that their [`BackupShares`] cover.
+/// Lets other regions read the objects of this node's archive that their [`RegionBackupShares`] cover.
 pub fn offer_objects(
-    links: &Arc<RegionLinks>,
+    links: &Arc<CrossRegionCaller>,
     router: &mut RpcRouter,
     archive: Option<Archive>,
     catalog: Catalog,
@@ -42,7 +42,10 @@ pub fn offer_objects(
         let archive = archive.clone();
         let catalog = catalog.clone();
         async move {
-            match BackupShares::of(&catalog, &from).admit(name.as_str()).await {
+            match RegionBackupShares::of(&catalog, &from)
+                .admit(name.as_str())
+                .await
+            {
                 Ok(true) => {}
                 Ok(false) => {
                     return ObjectPartReply::Failed(format!(
@@ -102,7 +105,7 @@ impl NeighbourRegion {
         &self,
         name: &ObjectName,
         at: u64,
-    ) -> Result<(ObjectInfo, Bytes), NeighbourError> {
+    ) -> Result<(ObjectFingerprint, Bytes), NeighbourError> {
         match self.links.call(&self.region, PART, &(name, at)).await? {
             ObjectPartReply::Read(info, bytes) => Ok((info, bytes)),
             ObjectPartReply::Lost(why) => Err(NeighbourError::Lost(why)),
@@ -117,7 +120,9 @@ mod tests {
     use quorate_base::RegionName;
     use quorate_control::{RegionLink, Txn};
     use quorate_region::transport::RpcServer;
-    use quorate_region::{CertificateAuthority, NodeInfo, PeerRole, ProcessIdentity, RegionMap};
+    use quorate_region::{
+        CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity, ProcessRole,
+    };
 
     use super::*;
 
@@ -130,9 +135,9 @@ mod tests {
             .local_addr()
             .unwrap();
         let ca = CertificateAuthority::create(&region).unwrap();
-        let map = RegionMap {
+        let map = InitialRegionLayout {
             region,
-            nodes: vec![NodeInfo {
+            nodes: vec![NodeContactInfo {
                 id: id.clone(),
                 address,
                 voter: true,
@@ -140,7 +145,7 @@ mod tests {
         };
         let node = ProcessIdentity::for_node(&ca, &map, &id).unwrap();
         tokio::spawn(RpcServer::bind(address, &node).await.unwrap().serve(router));
-        let token = ProcessIdentity::issue(&ca, &map, PeerRole::Neighbour(from.clone()), 1)
+        let token = ProcessIdentity::issue(&ca, &map, ProcessRole::Neighbour(from.clone()), 1)
             .unwrap()
             .token();
         let link = RegionLink {
@@ -153,7 +158,7 @@ mod tests {
             .commit(Txn::new().put(map.region.as_str(), &link))
             .await
             .unwrap();
-        NeighbourRegion::new(&RegionLinks::new(catalog.view().clone()), &map.region)
+        NeighbourRegion::new(&CrossRegionCaller::new(catalog.view().clone()), &map.region)
     }
 
     #[tokio::test]
@@ -171,7 +176,7 @@ mod tests {
         let catalog = Catalog::in_memory();
         let mut router = RpcRouter::default();
         offer_objects(
-            &RegionLinks::new(catalog.view().clone()),
+            &CrossRegionCaller::new(catalog.view().clone()),
             &mut router,
             Some(archive),
             catalog.clone(),
@@ -179,7 +184,7 @@ mod tests {
         let west = "us-west-2".parse().unwrap();
         let east = link(&west, router).await;
 
-        BackupShares::of(&catalog, &west)
+        RegionBackupShares::of(&catalog, &west)
             .open_folder("rds/a".into())
             .await
             .unwrap();

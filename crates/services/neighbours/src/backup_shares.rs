@@ -25,17 +25,17 @@ impl Record for BackupShare {
 }
 
 /// One linked region's permissions to read this region's backups, as of one time.
-pub struct BackupShares<'a> {
+pub struct RegionBackupShares<'a> {
     catalog: &'a Catalog,
     region: &'a RegionName,
     now: UnixMillis,
 }
 
-impl<'a> BackupShares<'a> {
+impl<'a> RegionBackupShares<'a> {
     /// A region's current permissions to read this region's backups.
     #[must_use]
-    pub fn of(catalog: &'a Catalog, region: &'a RegionName) -> BackupShares<'a> {
-        BackupShares {
+    pub fn of(catalog: &'a Catalog, region: &'a RegionName) -> RegionBackupShares<'a> {
+        RegionBackupShares {
             catalog,
             region,
             now: UnixMillis::now(),
@@ -134,7 +134,7 @@ mod tests {
     async fn a_region_reads_only_the_folders_that_it_was_given_while_it_uses_them() {
         let catalog = Catalog::in_memory();
         let [west, south] = ["us-west-2", "sa-east-1"].map(|name| name.parse().unwrap());
-        let at = |region, hours: u64| BackupShares {
+        let at = |region, hours: u64| RegionBackupShares {
             catalog: &catalog,
             region,
             now: UnixMillis(hours * 3_600_000),

@@ -8,6 +8,6 @@ mod region_client;
 mod tunnel;
 
 pub use archive_objects::offer_objects;
-pub use backup_shares::BackupShares;
+pub use backup_shares::RegionBackupShares;
 pub use region_client::{NeighbourError, NeighbourRegion, offer};
 pub use tunnel::offer_tunnels;

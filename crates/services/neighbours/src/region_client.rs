@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use quorate_base::RegionName;
-use quorate_control::{LinkError, RegionLinks};
+use quorate_control::{CrossRegionCaller, RegionLinkError};
 use quorate_region::transport::RpcRouter;
 
 /// Another region, as this process reaches it.
@@ -15,7 +15,7 @@ pub struct NeighbourRegion {
     /// The other region's name.
     pub region: RegionName,
     /// The links to all other connected regions.
-    pub links: Arc<RegionLinks>,
+    pub links: Arc<CrossRegionCaller>,
 }
 
 /// Why a request to another region failed.
@@ -23,7 +23,7 @@ pub struct NeighbourRegion {
 pub enum NeighbourError {
     /// The other region does not answer.
     #[error(transparent)]
-    Link(#[from] LinkError),
+    Link(#[from] RegionLinkError),
     /// The other region cannot serve the request now.
     #[error("the other region cannot answer: {0}")]
     Failed(String),
@@ -45,7 +45,7 @@ impl NeighbourError {
         matches!(
             self,
             NeighbourError::Lost(_)
-                | NeighbourError::Link(LinkError::Missing(_) | LinkError::GivenUp(_))
+                | NeighbourError::Link(RegionLinkError::Missing(_) | RegionLinkError::GivenUp(_))
         )
     }
 }
@@ -53,7 +53,7 @@ impl NeighbourError {
 impl NeighbourRegion {
     /// Creates a client for the region with this name.
     #[must_use]
-    pub fn new(links: &Arc<RegionLinks>, region: &RegionName) -> NeighbourRegion {
+    pub fn new(links: &Arc<CrossRegionCaller>, region: &RegionName) -> NeighbourRegion {
         NeighbourRegion {
             region: region.clone(),
             links: links.clone(),
@@ -81,7 +81,7 @@ impl NeighbourRegion {
 
 /// Registers an RPC handler for other regions.
 pub fn offer<Q, A, E, Fut>(
-    links: &Arc<RegionLinks>,
+    links: &Arc<CrossRegionCaller>,
     router: &mut RpcRouter,
     method: &'static str,
     handle: impl Fn(RegionName, Q) -> Fut + Send + Sync + 'static,

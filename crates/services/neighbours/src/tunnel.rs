@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use quorate_base::RegionName;
-use quorate_control::RegionLinks;
+use quorate_control::CrossRegionCaller;
 use quorate_region::transport::RpcRouter;
 
 use crate::region_client::{NeighbourError, NeighbourRegion, offer};
@@ -32,23 +32,23 @@ const SILENCE_MAX: Duration = Duration::from_secs(8);
 const TUNNELS_MAX: usize = 4_096;
 
 /// The server-side end of a cross-region tunnel.
-struct TunnelEnd {
+struct TunnelServerEnd {
     reader: tokio::sync::Mutex<ReadHalf<DuplexStream>>,
     writer: tokio::sync::Mutex<WriteHalf<DuplexStream>>,
     called: Notify,
 }
 
 #[derive(Clone, Default)]
-struct TunnelRegistry(Arc<Mutex<HashMap<TunnelId, Arc<TunnelEnd>>>>);
+struct TunnelRegistry(Arc<Mutex<HashMap<TunnelId, Arc<TunnelServerEnd>>>>);
 
 type TunnelId = (RegionName, u64);
 
 impl TunnelRegistry {
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TunnelId, Arc<TunnelEnd>>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TunnelId, Arc<TunnelServerEnd>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn called(&self, id: &TunnelId) -> Option<Arc<TunnelEnd>> {
+    fn called(&self, id: &TunnelId) -> Option<Arc<TunnelServerEnd>> {
         self.lock()
             .get(id)
             .cloned()
@@ -63,7 +63,7 @@ impl TunnelRegistry {
         serving: impl Future<Output = io::Result<()>> + Send + 'static,
     ) {
         let (reader, writer) = tokio::io::split(stream);
-        let end = Arc::new(TunnelEnd {
+        let end = Arc::new(TunnelServerEnd {
             reader: reader.into(),
             writer: writer.into(),
             called: Notify::new(),
@@ -92,7 +92,7 @@ async fn next_bytes(reader: &mut ReadHalf<DuplexStream>) -> Option<Bytes> {
 
 /// Lets other regions open tunnels. `accept` refuses a target, or returns the work that serves its stream.
 pub fn offer_tunnels<T, Fut>(
-    links: &Arc<RegionLinks>,
+    links: &Arc<CrossRegionCaller>,
     router: &mut RpcRouter,
     accept: impl Fn(&RegionName, T, DuplexStream) -> Result<Fut, String> + Send + Sync + 'static,
 ) where

@@ -8,7 +8,7 @@ use quorate_control::{CatalogError, Endpoint, EndpointAddress, View};
 
 use crate::address_holders::FloatingAddress;
 use crate::controller::api_address;
-use crate::hosts::RegionHosts;
+use crate::host_settings::RegionHostSettings;
 
 /// A snapshot of a region's pool of floating addresses, and of their use.
 #[derive(Debug, Clone, Default)]
@@ -34,7 +34,7 @@ impl AddressAllocator {
             ..AddressAllocator::default()
         };
         if api.is_some() {
-            allocator.pool = RegionHosts::read(view)?.pool();
+            allocator.pool = RegionHostSettings::read(view)?.pool();
         }
         for contested in view
             .table::<FloatingAddress>()?
@@ -154,7 +154,12 @@ mod tests {
     #[tokio::test]
     async fn the_pool_has_only_what_every_node_lists_and_no_hosts_own_address() {
         let region = TestRegion::with_pool("10.0.0.0/29").await;
-        let pool = || RegionHosts::read(region.view()).unwrap().pool().len();
+        let pool = || {
+            RegionHostSettings::read(region.view())
+                .unwrap()
+                .pool()
+                .len()
+        };
         assert_eq!(pool(), 3);
         region.settings('b', "10.0.0.5", false).await;
         assert_eq!(pool(), 1);

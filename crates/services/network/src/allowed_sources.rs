@@ -7,12 +7,13 @@ use std::sync::Arc;
 use ipnet::IpNet;
 
 use quorate_control::{
-    CatalogError, CatalogTableCache, Endpoint, EndpointAddress, NetworkExposure, View, key_of,
+    CatalogError, DecodedTableCache, Endpoint, EndpointAddress, ResourceNetworkExposure, View,
+    key_of,
 };
 
-use crate::hosts::RegionHosts;
+use crate::endpoint_services::ServicesWithEndpoints;
+use crate::host_settings::RegionHostSettings;
 use crate::security_groups::SecurityGroup;
-use crate::services::ServicesWithEndpoints;
 
 /// The sources that one port admits.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,7 +44,7 @@ impl SourceRestriction {
 
 /// The restrictions of a region. A port that is not listed admits everybody.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RegionRestrictions {
+pub struct RegionSourceRestrictions {
     /// The restricted endpoints.
     pub endpoints: BTreeMap<EndpointAddress, SourceRestriction>,
     /// The engines' ports. An open one is listed with `None`.
@@ -52,12 +53,12 @@ pub struct RegionRestrictions {
     unlisted: Option<SourceRestriction>,
 }
 
-impl RegionRestrictions {
+impl RegionSourceRestrictions {
     /// The catalog keys that the restrictions depend on.
     #[must_use]
     pub fn keys(services: ServicesWithEndpoints) -> Vec<String> {
         let own = vec![key_of::<SecurityGroup>("")];
-        [own, RegionHosts::keys(), services.keys()].concat()
+        [own, RegionHostSettings::keys(), services.keys()].concat()
     }
 
     /// Reads the restrictions. That costs next to nothing in a region without security groups.
@@ -67,10 +68,10 @@ impl RegionRestrictions {
     pub fn read(
         view: &View,
         services: ServicesWithEndpoints,
-    ) -> Result<RegionRestrictions, CatalogError> {
-        let hosts = RegionHosts::read(view)?;
+    ) -> Result<RegionSourceRestrictions, CatalogError> {
+        let hosts = RegionHostSettings::read(view)?;
         if !hosts.closes_by_default() && view.table::<SecurityGroup>()?.is_empty() {
-            return Ok(RegionRestrictions::default());
+            return Ok(RegionSourceRestrictions::default());
         }
         // Read the groups after the resources, so that one that was defined before a resource named it is found.
         let endpoints = view.table::<Endpoint>()?;
@@ -108,8 +109,8 @@ impl RegionRestrictions {
 
 /// The defined groups that bind a resource: those that it names, or else its fallback's.
 pub(crate) fn binding_groups<'a>(
-    exposure: &'a NetworkExposure,
-    groups: &CatalogTableCache<SecurityGroup>,
+    exposure: &'a ResourceNetworkExposure,
+    groups: &DecodedTableCache<SecurityGroup>,
 ) -> Vec<&'a String> {
     let defined =
         |ids: &'a [String]| Vec::from_iter(ids.iter().filter(|id| groups.get(id).is_some()));
@@ -120,14 +121,14 @@ pub(crate) fn binding_groups<'a>(
 }
 
 fn decide_admission(
-    exposures: &[NetworkExposure],
-    groups: &CatalogTableCache<SecurityGroup>,
-    hosts: &RegionHosts,
-) -> RegionRestrictions {
+    exposures: &[ResourceNetworkExposure],
+    groups: &DecodedTableCache<SecurityGroup>,
+    hosts: &RegionHostSettings,
+) -> RegionSourceRestrictions {
     let own = Vec::from_iter(hosts.own_addresses().into_iter().map(IpNet::from));
-    let mut admission = RegionRestrictions {
+    let mut admission = RegionSourceRestrictions {
         unlisted: Some(SourceRestriction::new("unlisted", own.clone())),
-        ..RegionRestrictions::default()
+        ..RegionSourceRestrictions::default()
     };
     let closes_by_default = hosts.closes_by_default();
     // Many resources name the same groups, and a group may have a thousand sources.

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{
-    CatalogError, Controller, Endpoint, NodeRoster, PlannedChange, Txn, View, key_of,
+    CatalogError, Controller, Endpoint, NodeRoster, PlannedCatalogChange, Txn, View, key_of,
 };
 
 use crate::address_holders::{
-    AddressReport, AddressRequirements, ApiAddress, FloatingAddress, HolderCandidates,
+    AddressHolderRequirements, AddressReport, ApiAddress, FloatingAddress, HolderCandidates,
     decide_holder,
 };
-use crate::hosts::{HostSettings, RegionHosts};
-use crate::services::ServicesWithEndpoints;
+use crate::endpoint_services::ServicesWithEndpoints;
+use crate::host_settings::{ProcessNetworkSettings, RegionHostSettings};
 
 /// Keeps a record for each floating address that is in use, and has it follow its server.
 pub struct NetworkController {
@@ -35,9 +35,9 @@ impl NetworkController {
     fn demands(
         &self,
         view: &View,
-        hosts: &RegionHosts,
-    ) -> Result<BTreeMap<IpAddr, AddressRequirements>, CatalogError> {
-        let mut demands: BTreeMap<IpAddr, AddressRequirements> = BTreeMap::new();
+        hosts: &RegionHostSettings,
+    ) -> Result<BTreeMap<IpAddr, AddressHolderRequirements>, CatalogError> {
+        let mut demands: BTreeMap<IpAddr, AddressHolderRequirements> = BTreeMap::new();
         if hosts.floating_nodes().next().is_none() {
             return Ok(demands);
         }
@@ -69,7 +69,7 @@ impl NetworkController {
                 demand.is_irreplaceable = endpoint.is_irreplaceable;
             }
         }
-        demands.extend(api.map(|address| (address, AddressRequirements::default())));
+        demands.extend(api.map(|address| (address, AddressHolderRequirements::default())));
         Ok(demands)
     }
 }
@@ -85,21 +85,21 @@ impl Controller for NetworkController {
         &mut self,
         view: &View,
         roster: NodeRoster,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
-        let hosts = RegionHosts::read(view)?;
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
+        let hosts = RegionHostSettings::read(view)?;
         let demands = self.demands(view, &hosts)?;
         let records = view.table::<FloatingAddress>()?;
         let mut plans = obsolete_records(view, &hosts)?;
         self.has_addresses = !demands.is_empty();
         for stored in records.iter() {
             if !stored.id.parse().is_ok_and(|it| demands.contains_key(&it)) {
-                plans.push(PlannedChange {
+                plans.push(PlannedCatalogChange {
                     txn: Txn::new().remove(stored),
                     what: format!("address {} is free", stored.id),
                 });
             }
         }
-        let nodes = NodeReports::of(&roster);
+        let nodes = LiveAddressReports::of(&roster);
         for (address, demand) in &demands {
             let id = address.to_string();
             let stored = records.get(&id);
@@ -111,7 +111,7 @@ impl Controller for NetworkController {
                 .iter()
                 .any(|it| it.1.rivals.contains_key(address));
             if next != present {
-                plans.push(PlannedChange {
+                plans.push(PlannedCatalogChange {
                     what: format!("address {id}: {}", describe(&next)),
                     txn: match stored {
                         Some(stored) => Txn::new().replace(stored, &next),
@@ -129,7 +129,7 @@ impl Controller for NetworkController {
 
     fn inputs(&self) -> Vec<String> {
         let own = vec![key_of::<Endpoint>(""), key_of::<ApiAddress>("")];
-        [own, RegionHosts::keys(), self.services.keys()].concat()
+        [own, RegionHostSettings::keys(), self.services.keys()].concat()
     }
 }
 
@@ -143,13 +143,18 @@ fn describe(record: &FloatingAddress) -> String {
 }
 
 /// Removes the records of gateways that are gone, and an API address that no node lists any more.
-fn obsolete_records(view: &View, hosts: &RegionHosts) -> Result<Vec<PlannedChange>, CatalogError> {
+fn obsolete_records(
+    view: &View,
+    hosts: &RegionHostSettings,
+) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
     let now = UnixMillis::now();
     let mut plans = Vec::new();
-    for stored in view.table::<HostSettings>()?.iter() {
+    for stored in view.table::<ProcessNetworkSettings>()?.iter() {
         let gateway = stored.record.gateway.as_ref();
-        if gateway.is_some_and(|it| now.millis_since(it.written_at) > HostSettings::KEPT_MS) {
-            plans.push(PlannedChange {
+        if gateway
+            .is_some_and(|it| now.millis_since(it.written_at) > ProcessNetworkSettings::KEPT_MS)
+        {
+            plans.push(PlannedCatalogChange {
                 txn: Txn::new().remove(stored),
                 what: format!("{} no longer counts as a host of the region", stored.id),
             });
@@ -157,7 +162,7 @@ fn obsolete_records(view: &View, hosts: &RegionHosts) -> Result<Vec<PlannedChang
     }
     let api = view.read::<ApiAddress>(ApiAddress::ID)?;
     if let Some(api) = api.filter(|it| !hosts.floats(it.record.0)) {
-        plans.push(PlannedChange {
+        plans.push(PlannedCatalogChange {
             txn: Txn::new().remove(&api),
             what: format!("the API leaves {}, which no longer floats", api.record.0),
         });
@@ -166,21 +171,21 @@ fn obsolete_records(view: &View, hosts: &RegionHosts) -> Result<Vec<PlannedChang
 }
 
 /// The nodes' sessions, read once for all addresses.
-struct NodeReports {
+struct LiveAddressReports {
     /// The reports of the living nodes, beginning with the one that holds the fewest addresses.
     reports: Vec<(NodeId, AddressReport)>,
     common: HolderCandidates,
 }
 
-impl NodeReports {
-    fn of(roster: &NodeRoster) -> NodeReports {
+impl LiveAddressReports {
+    fn of(roster: &NodeRoster) -> LiveAddressReports {
         let alive: BTreeSet<NodeId> = roster.alive();
         let report = |node: &NodeId| Some((node.clone(), roster.report(node, AddressReport::KEY)?));
         let mut reports: Vec<(NodeId, AddressReport)> = alive.iter().filter_map(report).collect();
         let heard = roster.heard();
         reports.sort_by_key(|(node, report)| (!heard.contains(node), report.held.len()));
         let awaited = alive.iter().filter(|node| roster.is_awaited(node));
-        NodeReports {
+        LiveAddressReports {
             reports,
             common: HolderCandidates {
                 awaited: awaited.cloned().collect(),
@@ -220,7 +225,7 @@ mod tests {
         ] {
             region.resource(name, at, |_| {}).await;
         }
-        let hosts = RegionHosts::read(region.view()).unwrap();
+        let hosts = RegionHostSettings::read(region.view()).unwrap();
         let demands = NetworkController::new(SERVICES).demands(region.view(), &hosts);
         let followed = Vec::from_iter(demands.unwrap().into_values().map(|it| it.nodes));
         assert_eq!(followed, ["", "a", ""].map(nodes));

@@ -7,14 +7,14 @@ use std::ops::RangeInclusive;
 use serde::Serialize;
 
 use quorate_control::{
-    AddressChanges, CatalogDraft, CatalogError, Endpoint, EndpointAddress, ExposedEndpoint,
-    NetworkExposure, PortTable, Txn, View,
+    AddressChanges, CatalogError, CatalogWorkingCopy, Endpoint, EndpointAddress,
+    EndpointAddressTable, ExposedEndpoint, ResourceNetworkExposure, Txn, View,
 };
 
 use crate::address_range::AddressRange;
 use crate::allocation::AddressAllocator;
-use crate::hosts::RegionHosts;
-use crate::services::ServicesWithEndpoints;
+use crate::endpoint_services::ServicesWithEndpoints;
+use crate::host_settings::RegionHostSettings;
 
 /// One endpoint's change of address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -29,7 +29,7 @@ pub struct EndpointMove {
 
 /// The reason why a resource's endpoints cannot move.
 #[derive(Debug, thiserror::Error)]
-pub enum MoveError {
+pub enum EndpointMoveError {
     /// A change of port is pending.
     #[error("{0} has a pending change of its port: apply that first")]
     ChangingPort(String),
@@ -42,7 +42,7 @@ pub enum MoveError {
 }
 
 /// Plans the moves of one resource after another.
-pub struct MovePlanner {
+pub struct EndpointMovePlanner {
     allocator: AddressAllocator,
     /// The ranges of further addresses that gateways serve without floating.
     own: Vec<AddressRange>,
@@ -51,7 +51,7 @@ pub struct MovePlanner {
     range: RangeInclusive<u16>,
 }
 
-impl MovePlanner {
+impl EndpointMovePlanner {
     /// A planner that avoids the `occupied` addresses, and takes a port of `range` where the one asked for is in use.
     ///
     /// # Errors
@@ -60,11 +60,11 @@ impl MovePlanner {
         view: &View,
         occupied: BTreeSet<IpAddr>,
         range: RangeInclusive<u16>,
-    ) -> Result<MovePlanner, CatalogError> {
+    ) -> Result<EndpointMovePlanner, CatalogError> {
         let mut allocator = AddressAllocator::read(view)?;
         occupied.iter().for_each(|it| allocator.exclude(*it));
-        let hosts = RegionHosts::read(view)?;
-        Ok(MovePlanner {
+        let hosts = RegionHostSettings::read(view)?;
+        Ok(EndpointMovePlanner {
             allocator,
             own: hosts
                 .gateways()
@@ -85,17 +85,20 @@ impl MovePlanner {
     ///
     /// # Errors
     /// The resource is changing its port, or no port is free.
-    pub fn plan(&mut self, exposure: &NetworkExposure) -> Result<Vec<EndpointMove>, MoveError> {
+    pub fn plan(
+        &mut self,
+        exposure: &ResourceNetworkExposure,
+    ) -> Result<Vec<EndpointMove>, EndpointMoveError> {
         if exposure.is_changing_port {
-            return Err(MoveError::ChangingPort(exposure.resource.clone()));
+            return Err(EndpointMoveError::ChangingPort(exposure.resource.clone()));
         }
         self.plan_present_ports(exposure)
     }
 
     fn plan_present_ports(
         &mut self,
-        exposure: &NetworkExposure,
-    ) -> Result<Vec<EndpointMove>, MoveError> {
+        exposure: &ResourceNetworkExposure,
+    ) -> Result<Vec<EndpointMove>, EndpointMoveError> {
         let together = if exposure.has_one_host { usize::MAX } else { 1 };
         let mut moves = Vec::new();
         for endpoints in exposure.endpoints.chunks(together) {
@@ -105,7 +108,7 @@ impl MovePlanner {
             let mut host = None;
             for endpoint in endpoints {
                 let to = self.choose(endpoint.port_asked, host);
-                let to = to.ok_or_else(|| MoveError::NoPort(exposure.resource.clone()))?;
+                let to = to.ok_or_else(|| EndpointMoveError::NoPort(exposure.resource.clone()))?;
                 self.allocator.take(to);
                 host = Some(to.host);
                 moves.push(EndpointMove {
@@ -166,7 +169,7 @@ impl EndpointMove {
         services: ServicesWithEndpoints,
     ) -> Result<Option<Txn>, CatalogError> {
         let changes: AddressChanges = moves.iter().map(|it| (it.from, it.to)).collect();
-        let ports = PortTable::seen(view)?;
+        let ports = EndpointAddressTable::seen(view)?;
         let txn = services.readdress(view, &changes)?;
         let endpoints = view.table::<Endpoint>()?;
         Ok(endpoints
@@ -184,13 +187,13 @@ impl EndpointMove {
 /// # Errors
 /// The draft cannot be read, or `range` has too few ports.
 pub fn return_foreign_endpoints(
-    catalog: &mut CatalogDraft,
+    catalog: &mut CatalogWorkingCopy,
     services: ServicesWithEndpoints,
     kept: Vec<AddressRange>,
     range: RangeInclusive<u16>,
-) -> Result<Vec<EndpointMove>, MoveError> {
+) -> Result<Vec<EndpointMove>, EndpointMoveError> {
     let view = catalog.to_view();
-    let mut planner = MovePlanner::read(&view, BTreeSet::new(), range)?;
+    let mut planner = EndpointMovePlanner::read(&view, BTreeSet::new(), range)?;
     planner.allocator.close_pool();
     planner.own = kept;
     let mut moves = Vec::new();
@@ -211,7 +214,7 @@ mod tests {
 
     async fn move_all(region: &TestRegion, occupied: &[&str]) -> Vec<String> {
         let occupied = occupied.iter().map(|it| it.parse().unwrap()).collect();
-        let mut planner = MovePlanner::read(region.view(), occupied, RANGE).unwrap();
+        let mut planner = EndpointMovePlanner::read(region.view(), occupied, RANGE).unwrap();
         for exposure in SERVICES.exposures(region.view()).unwrap() {
             let moves = planner.plan(&exposure).unwrap();
             let txn = EndpointMove::transaction(&moves, region.view(), SERVICES).unwrap();
@@ -263,7 +266,7 @@ mod tests {
         ] {
             region.resource(name, address, |_| {}).await;
         }
-        let mut draft = CatalogDraft::of(region.view());
+        let mut draft = CatalogWorkingCopy::of(region.view());
         let moves = return_foreign_endpoints(&mut draft, SERVICES, ranges("10.0.0.131"), RANGE);
         assert_eq!(moves.unwrap()[0].from, at("10.0.0.130:5432"));
         assert_eq!(

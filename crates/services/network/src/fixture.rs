@@ -7,11 +7,13 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{
     AddressChanges, Catalog, CatalogError, Endpoint, EndpointAddress, EndpointProtocol,
-    ExposedEndpoint, NetworkExposure, NodeRecord, Record, ServiceWithEndpoints, Txn, View, key_of,
-    readdress_table,
+    ExposedEndpoint, NodeRecord, Record, ResourceNetworkExposure, ServiceWithEndpoints, Txn, View,
+    key_of, readdress_table,
 };
 
-use crate::{AddressRange, ApiAddress, HostSettings, SecurityGroupChange, ServicesWithEndpoints};
+use crate::{
+    AddressRange, ApiAddress, ProcessNetworkSettings, SecurityGroupChange, ServicesWithEndpoints,
+};
 
 pub(crate) const SERVICES: ServicesWithEndpoints = ServicesWithEndpoints(&[&TestService]);
 
@@ -60,17 +62,17 @@ impl ServiceWithEndpoints for TestService {
         vec![key_of::<TestResource>("")]
     }
 
-    fn exposures(&self, view: &View) -> Result<Vec<NetworkExposure>, CatalogError> {
+    fn exposures(&self, view: &View) -> Result<Vec<ResourceNetworkExposure>, CatalogError> {
         let all = view
             .list::<TestResource>()?
             .into_iter()
-            .map(|it| NetworkExposure {
+            .map(|it| ResourceNetworkExposure {
                 resource: it.id,
                 groups: it.record.groups,
                 fallback_groups: it.record.fallback_groups,
                 endpoints: vec![ExposedEndpoint::new(it.record.at, 5432, [node('a')])],
                 servers: it.record.servers,
-                ..NetworkExposure::default()
+                ..ResourceNetworkExposure::default()
             });
         Ok(all.collect())
     }
@@ -129,10 +131,10 @@ impl TestRegion {
     }
 
     pub(crate) async fn settings(&self, zone: char, pool: &str, closes_by_default: bool) {
-        let settings = HostSettings {
+        let settings = ProcessNetworkSettings {
             pool: ranges(pool),
             closes_by_default,
-            ..HostSettings::default()
+            ..ProcessNetworkSettings::default()
         };
         self.put(node(zone).as_str(), &settings).await;
     }

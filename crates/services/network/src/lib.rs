@@ -9,9 +9,9 @@ mod allocation;
 mod allowed_sources;
 mod controller;
 mod endpoint_moves;
-mod hosts;
+mod endpoint_services;
+mod host_settings;
 mod security_groups;
-mod services;
 mod status;
 
 #[cfg(test)]
@@ -20,12 +20,16 @@ mod fixture;
 pub use address_holders::{AddressReport, ApiAddress, FloatingAddress};
 pub use address_range::AddressRange;
 pub use allocation::AddressAllocator;
-pub use allowed_sources::{RegionRestrictions, SourceRestriction};
+pub use allowed_sources::{RegionSourceRestrictions, SourceRestriction};
 pub use controller::NetworkController;
-pub use endpoint_moves::{EndpointMove, MoveError, MovePlanner, return_foreign_endpoints};
-pub use hosts::{EndpointNaming, GatewaySettings, HostSettings, RegionHosts};
+pub use endpoint_moves::{
+    EndpointMove, EndpointMoveError, EndpointMovePlanner, return_foreign_endpoints,
+};
+pub use endpoint_services::ServicesWithEndpoints;
+pub use host_settings::{
+    EndpointNaming, GatewayNetworkSettings, ProcessNetworkSettings, RegionHostSettings,
+};
 pub use security_groups::{SecurityGroup, SecurityGroupChange, SecurityGroupError};
-pub use services::ServicesWithEndpoints;
 pub use status::{
     ADDRESSES_WARNING, AddressStatus, FIREWALL_WARNING, MIRROR_WARNING, NetworkStatus,
     NetworkWarning, REFUSALS_KEY, SecurityGroupStatus, WARNING_PREFIX,

@@ -58,7 +58,7 @@ pub enum SecurityGroupError {
     Catalog(#[from] CatalogError),
 }
 
-impl quorate_control::MaybeConflict for SecurityGroupError {
+impl quorate_control::ConflictAwareError for SecurityGroupError {
     fn is_conflict(&self) -> bool {
         matches!(
             self,

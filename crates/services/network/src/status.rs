@@ -6,15 +6,15 @@ use std::net::IpAddr;
 use serde::Serialize;
 
 use quorate_base::NodeId;
-use quorate_control::{CatalogError, NetworkExposure, NodeSession, NodeSessions, View};
+use quorate_control::{CatalogError, NodeSession, NodeSessions, ResourceNetworkExposure, View};
 
 use crate::address_holders::{AddressReport, FloatingAddress};
 use crate::address_range::AddressRange;
 use crate::allowed_sources::binding_groups;
 use crate::controller::api_address;
-use crate::hosts::{EndpointNaming, RegionHosts};
+use crate::endpoint_services::ServicesWithEndpoints;
+use crate::host_settings::{EndpointNaming, RegionHostSettings};
 use crate::security_groups::SecurityGroup;
-use crate::services::ServicesWithEndpoints;
 
 /// The beginning of the subjects of nodes' warnings about the network.
 pub const WARNING_PREFIX: &str = "network ";
@@ -119,7 +119,7 @@ impl NetworkStatus {
         sessions: &NodeSessions,
         services: ServicesWithEndpoints,
     ) -> Result<NetworkStatus, CatalogError> {
-        let hosts = RegionHosts::read(view)?;
+        let hosts = RegionHostSettings::read(view)?;
         let exposures = services.exposures(view)?;
         let mut status = NetworkStatus {
             api: api_address(view)?,
@@ -154,8 +154,8 @@ impl NetworkStatus {
         &mut self,
         view: &View,
         sessions: &NodeSessions,
-        hosts: &RegionHosts,
-        exposures: &[NetworkExposure],
+        hosts: &RegionHostSettings,
+        exposures: &[ResourceNetworkExposure],
     ) -> Result<(), CatalogError> {
         let mut users: BTreeMap<IpAddr, BTreeMap<String, BTreeSet<u16>>> = BTreeMap::new();
         users.extend(
@@ -213,8 +213,8 @@ impl NetworkStatus {
     fn read_groups(
         &mut self,
         view: &View,
-        hosts: &RegionHosts,
-        exposures: &[NetworkExposure],
+        hosts: &RegionHostSettings,
+        exposures: &[ResourceNetworkExposure],
     ) -> Result<(), CatalogError> {
         let groups = view.table::<SecurityGroup>()?;
         let mut named: BTreeMap<&String, BTreeSet<String>> =
@@ -247,11 +247,11 @@ impl NetworkStatus {
     /// Warns of the endpoints that would not outlive their host, or that no host serves.
     fn advise_on_protection(
         &self,
-        hosts: &RegionHosts,
-        exposures: &[NetworkExposure],
+        hosts: &RegionHostSettings,
+        exposures: &[ResourceNetworkExposure],
     ) -> Vec<NetworkWarning> {
         let with = |is: &dyn Fn(Option<IpAddr>) -> bool| {
-            let has = |it: &&NetworkExposure| it.endpoints.iter().any(|it| is(it.at.host));
+            let has = |it: &&ResourceNetworkExposure| it.endpoints.iter().any(|it| is(it.at.host));
             Vec::from_iter(exposures.iter().filter(has).map(|it| &it.resource))
         };
         let is_own = |host: IpAddr| {
@@ -332,7 +332,7 @@ impl NetworkStatus {
         advice.into_iter().flatten().collect()
     }
 
-    fn advise_on_releases(&self, hosts: &RegionHosts) -> Option<NetworkWarning> {
+    fn advise_on_releases(&self, hosts: &RegionHostSettings) -> Option<NetworkWarning> {
         let is_needed =
             hosts.closes_by_default() || self.security_groups.iter().any(|it| it.sources.is_some());
         let older = hosts

@@ -3,22 +3,28 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_proxy::{PasswordMethod, UserCredentials};
+use quorate_proxy::{ClientAuthMethod, UserCredentials};
 use quorate_rds::proxies::{Proxy, ProxyAuth};
-use quorate_sdk::{CallerIdentity, Client};
+use quorate_sdk::{DelegatedIdentity, RegionApiClient};
 use serde_json::{Value, json};
 
 const READ_WITHIN: Duration = Duration::from_secs(5);
 
 /// The outcome of reading each secret, by its ARN: a user and a password, or the reason.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(crate) struct ProxySecrets(pub(crate) BTreeMap<String, Result<(String, String), String>>);
+pub(crate) struct FetchedProxyCredentials(
+    pub(crate) BTreeMap<String, Result<(String, String), String>>,
+);
 
-impl ProxySecrets {
+impl FetchedProxyCredentials {
     /// Rereads all of a proxy's secrets. While Secrets Manager does not answer, the last values stay.
-    pub(crate) async fn reread(&self, client: &Client, proxy: &Proxy) -> ProxySecrets {
+    pub(crate) async fn reread(
+        &self,
+        client: &RegionApiClient,
+        proxy: &Proxy,
+    ) -> FetchedProxyCredentials {
         let source = client.arn("rds", format!("db-proxy:{}", proxy.resource_id));
-        let client = client.acting_as(CallerIdentity::of_role(&proxy.role_arn, "rds", source));
+        let client = client.acting_as(DelegatedIdentity::of_role(&proxy.role_arn, "rds", source));
         let mut secrets = BTreeMap::new();
         for ProxyAuth { secret_arn, .. } in &proxy.auth {
             let input = json!({ "SecretId": secret_arn });
@@ -39,7 +45,7 @@ impl ProxySecrets {
             };
             secrets.insert(secret_arn.clone(), read);
         }
-        ProxySecrets(secrets)
+        FetchedProxyCredentials(secrets)
     }
 
     /// The account of the first of the proxy's secrets that has this user.
@@ -52,9 +58,9 @@ impl ProxySecrets {
                 .ok()
                 .filter(|(name, _)| name == user)?;
             let method = match auth.client_password_type.as_str() {
-                _ if auth.requires_iam => PasswordMethod::Token,
-                "POSTGRES_MD5" => PasswordMethod::Md5,
-                _ => PasswordMethod::Default,
+                _ if auth.requires_iam => ClientAuthMethod::Token,
+                "POSTGRES_MD5" => ClientAuthMethod::Md5,
+                _ => ClientAuthMethod::Default,
             };
             Some(UserCredentials {
                 password: password.clone(),

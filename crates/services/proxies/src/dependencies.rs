@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use async_trait::async_trait;
 use quorate_control::Catalog;
 use quorate_metrics::MetricRecorder;
-use quorate_sdk::Client;
-use quorate_wire::sigv4::token::LoginCheck;
+use quorate_sdk::RegionApiClient;
+use quorate_wire::sigv4::login_token::LoginTokenChecker;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 /// The DB proxies' dependencies in one region of a gateway.
@@ -16,9 +16,9 @@ pub struct ProxyDependencies {
     /// The region's catalog.
     pub catalog: Catalog,
     /// The API client with which DB proxies read their secrets from Secrets Manager.
-    pub client: Client,
+    pub client: RegionApiClient,
     /// The verifier of the IAM tokens with which clients log in to DB proxies.
-    pub login_check: LoginCheck,
+    pub login_check: LoginTokenChecker,
     /// The gateway's IP address that endpoints share.
     pub endpoint_address: IpAddr,
     /// The TLS connector, which trusts the certificates of the region's engines.

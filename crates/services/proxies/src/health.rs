@@ -7,15 +7,15 @@ use quorate_proxy::Proxy;
 use quorate_rds::proxies::ProxyTargetHealth;
 use tokio::sync::watch;
 
-use crate::accounts::ProxySecrets;
-use crate::host::ProxyHost;
+use crate::accounts::FetchedProxyCredentials;
+use crate::session_services::ProxySessionServices;
 
 const WELL_EVERY: Duration = Duration::from_secs(60);
 const UNWELL_EVERY: Duration = Duration::from_secs(3);
 
 /// Probes the target's health, and again whenever the proxy, its database or its secrets change.
 pub(crate) async fn follow(
-    host: &ProxyHost,
+    host: &ProxySessionServices,
     proxy: &dyn Proxy,
     health: &watch::Sender<Option<ProxyTargetHealth>>,
 ) {
@@ -51,7 +51,7 @@ pub(crate) async fn follow(
 async fn probe(
     proxy: &dyn Proxy,
     server: SocketAddr,
-    secrets: &ProxySecrets,
+    secrets: &FetchedProxyCredentials,
     database: &str,
 ) -> ProxyTargetHealth {
     let mut reason = Some("AUTH_FAILURE");

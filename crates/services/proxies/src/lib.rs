@@ -5,11 +5,11 @@
 mod accounts;
 mod dependencies;
 mod health;
-mod host;
 mod metrics;
 mod proxy_config;
-mod region;
+mod region_proxies;
 mod running_proxy;
+mod session_services;
 
 pub use dependencies::{GatewayServices, ProxyDependencies};
-pub use region::RegionProxies;
+pub use region_proxies::RunningRegionProxies;

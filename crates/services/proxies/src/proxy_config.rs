@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Endpoint, StoredRecord, View};
-use quorate_proxy::{ProxyConfig, TargetServers};
-use quorate_rds::model::DesiredState;
+use quorate_proxy::{PoolTargetServers, ProxyConfig};
+use quorate_rds::model::DesiredInstanceState;
 use quorate_rds::offerings::{EngineProgram, program_version};
 use quorate_rds::proxies::{Proxy, ProxyDrainRequest, ProxyTargetDatabase};
 
@@ -15,29 +15,29 @@ const IDLE_SERVERLESS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A snapshot of one proxy's configuration.
 #[derive(Clone, PartialEq)]
-pub(crate) struct ProxySetup {
+pub(crate) struct ProxyConfigSnapshot {
     pub(crate) name: String,
     pub(crate) proxy: Proxy,
     pub(crate) database: Option<ProxyTargetDatabase>,
     /// The routes to the writer and to the readers.
-    pub(crate) routes: [TargetServers; 2],
+    pub(crate) routes: [PoolTargetServers; 2],
     /// The active requests for the proxy to drain its transactions before a failover or reboot, with their catalog ids.
     pub(crate) drains: Vec<(String, ProxyDrainRequest)>,
 }
 
-fn refusal(why: &'static str) -> TargetServers {
-    TargetServers {
+fn refusal(why: &'static str) -> PoolTargetServers {
+    PoolTargetServers {
         refusal: Some(why),
-        ..TargetServers::default()
+        ..PoolTargetServers::default()
     }
 }
 
-impl ProxySetup {
+impl ProxyConfigSnapshot {
     pub(crate) fn read(
         view: &View,
         stored: StoredRecord<Proxy>,
         now: UnixMillis,
-    ) -> Result<ProxySetup, CatalogError> {
+    ) -> Result<ProxyConfigSnapshot, CatalogError> {
         // Read the drains before the endpoints, so that a drain never appears to be over while the endpoint still leads to the
         // old server.
         let drains = view
@@ -51,7 +51,9 @@ impl ProxySetup {
                 .is_some_and(|it| drain.is_in_force(it, now))
         }));
         let mut routes = match &database {
-            Some(database) if database.desired == DesiredState::Running => routes(view, database)?,
+            Some(database) if database.desired == DesiredInstanceState::Running => {
+                routes(view, database)?
+            }
             Some(_) => ["The proxy's database is stopped."; 2].map(refusal),
             None => ["The target group doesn't have any associated instances."; 2].map(refusal),
         };
@@ -67,7 +69,7 @@ impl ProxySetup {
                     .extend(drained.into_iter().filter(|_| drain.has_grace(now)));
             }
         }
-        Ok(ProxySetup {
+        Ok(ProxyConfigSnapshot {
             name: stored.id,
             proxy: stored.record,
             database,
@@ -111,13 +113,16 @@ impl ProxySetup {
     }
 }
 
-fn routes(view: &View, database: &ProxyTargetDatabase) -> Result<[TargetServers; 2], CatalogError> {
+fn routes(
+    view: &View,
+    database: &ProxyTargetDatabase,
+) -> Result<[PoolTargetServers; 2], CatalogError> {
     let route = |id: &str| {
-        let route = |it: Endpoint| TargetServers {
+        let route = |it: Endpoint| PoolTargetServers {
             epoch: it.epoch,
             targets: it.targets,
             retiring: it.draining,
-            ..TargetServers::default()
+            ..PoolTargetServers::default()
         };
         view.read(id)
             .map(|found| found.map(|it| route(it.record)).unwrap_or_default())

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proxy::{EndpointRole, Proxy, WireProtocol};
-use quorate_rds::proxies::{EngineFamily, ProxyTargetHealth};
+use quorate_rds::proxies::{ProxyEngineFamily, ProxyTargetHealth};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -14,13 +14,13 @@ use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
 use crate::dependencies::ProxyDependencies;
-use crate::host::ProxyHost;
-use crate::proxy_config::ProxySetup;
+use crate::proxy_config::ProxyConfigSnapshot;
+use crate::session_services::ProxySessionServices;
 use crate::{health, metrics};
 
 /// A running DB proxy. Dropping it closes all its connections.
 pub(crate) struct RunningProxy {
-    pub(crate) host: Arc<ProxyHost>,
+    pub(crate) host: Arc<ProxySessionServices>,
     pub(crate) protocol: WireProtocol,
     pub(crate) proxy: Arc<dyn Proxy>,
     pub(crate) health: watch::Receiver<Option<ProxyTargetHealth>>,
@@ -31,13 +31,13 @@ pub(crate) struct RunningProxy {
 impl RunningProxy {
     pub(crate) fn start(
         site: Arc<ProxyDependencies>,
-        setup: ProxySetup,
+        setup: ProxyConfigSnapshot,
     ) -> io::Result<RunningProxy> {
         let protocol = match setup.proxy.family {
-            EngineFamily::Mysql => WireProtocol::Mysql,
-            EngineFamily::Postgresql => WireProtocol::Postgres,
+            ProxyEngineFamily::Mysql => WireProtocol::Mysql,
+            ProxyEngineFamily::Postgresql => WireProtocol::Postgres,
         };
-        let host = Arc::new(ProxyHost::new(site, setup));
+        let host = Arc::new(ProxySessionServices::new(site, setup));
         let stop = CancellationToken::new();
         let proxy = protocol.proxy(host.clone());
         let (report, health) = watch::channel(None);
@@ -65,7 +65,7 @@ impl RunningProxy {
         Ok(running)
     }
 
-    pub(crate) fn configure(&self, setup: ProxySetup, gateways: usize) {
+    pub(crate) fn configure(&self, setup: ProxyConfigSnapshot, gateways: usize) {
         self.proxy
             .configure(setup.config(gateways), setup.routes.clone());
         if *self.host.setup.borrow() != setup {
@@ -102,7 +102,7 @@ impl RunningProxy {
     }
 }
 
-async fn maintain(host: &ProxyHost, proxy: &dyn Proxy) {
+async fn maintain(host: &ProxySessionServices, proxy: &dyn Proxy) {
     let mut secrets = host.secrets.subscribe();
     loop {
         tokio::select! {

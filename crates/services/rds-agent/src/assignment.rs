@@ -6,19 +6,19 @@ use quorate_control::{
     Catalog, CatalogError, DrainingNode, Endpoint, StoredRecord, Txn, View, key_of, retry,
 };
 use quorate_rds::clusters::model::{Cluster, ClusterParameterGroup};
-use quorate_rds::clusters::multi_az::change_endpoints;
+use quorate_rds::clusters::multi_az_endpoints::change_endpoints;
 use quorate_rds::clusters::transitions::{member_endpoint_id, protocol_of};
+use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
-use quorate_rds::decide::upgrade::can_follow;
+use quorate_rds::desired_parameters::{DesiredParameters, may_hold_own_data};
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
-    CrossRegionFollower, EventCategory, Instance, OptionGroup, ParameterGroup, TopologyRole,
+    EventCategory, Instance, OptionGroup, ParameterGroup, RemoteFollowerRegistration, TopologyRole,
 };
 use quorate_rds::offerings::AUDIT_OPTION;
-use quorate_rds::parameters::{DesiredParameters, may_hold_own_data};
 use quorate_rds::proxies::PlannedInterruption;
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_inputs::lineage;
 use crate::reconcile_loop::ReconcileError;
 
@@ -51,7 +51,7 @@ impl MemberAssignment {
             return Ok(None);
         };
         let followers = view
-            .list::<CrossRegionFollower>()?
+            .list::<RemoteFollowerRegistration>()?
             .into_iter()
             .map(|stored| stored.record);
         let abroad = followers.filter(|follower| follower.source == resource_id);
@@ -95,7 +95,7 @@ impl MemberAssignment {
         let mut keys = vec![
             key_of::<Instance>(self.id()),
             key_of::<ParameterGroup>(&instance.settings.parameter_group),
-            key_of::<CrossRegionFollower>(""),
+            key_of::<RemoteFollowerRegistration>(""),
         ];
         keys.extend(instance.order.is_some().then(PlannedInterruption::inputs));
         keys.extend(instance.source.as_deref().map(key_of::<Instance>));
@@ -142,7 +142,7 @@ impl MemberAssignment {
     /// Emits an event of the instance.
     pub(crate) async fn emit_event(
         &self,
-        host: &AgentHost,
+        host: &NodeAgentContext,
         message: &str,
         category: EventCategory,
     ) -> Result<(), ReconcileError> {
@@ -169,7 +169,7 @@ impl MemberAssignment {
     /// changed. Rereads and retries on a write conflict.
     pub(crate) async fn change(
         &self,
-        host: &AgentHost,
+        host: &NodeAgentContext,
         event: Option<(&str, EventCategory)>,
         change: impl Fn(&mut Instance),
     ) -> Result<(), ReconcileError> {
@@ -178,7 +178,7 @@ impl MemberAssignment {
 
     /// Rewrites the instance's record unchanged, to raise its revision. This fences all conditional writes still in flight,
     /// including those from before this node restarted.
-    pub(crate) async fn claim(&self, host: &AgentHost) -> Result<(), ReconcileError> {
+    pub(crate) async fn claim(&self, host: &NodeAgentContext) -> Result<(), ReconcileError> {
         self.write(host, None, true, |_| {}).await
     }
 
@@ -186,7 +186,7 @@ impl MemberAssignment {
     /// both are written even if the record is unchanged.
     pub(crate) async fn write(
         &self,
-        host: &AgentHost,
+        host: &NodeAgentContext,
         draft: Option<(&str, EventCategory)>,
         insist: bool,
         change: impl Fn(&mut Instance),
@@ -247,14 +247,14 @@ pub(crate) fn upstream_of(followed: &Instance) -> Option<UpstreamPrimary> {
 }
 
 /// Whether the engine itself keeps cancel requests from ending a commit's wait for the standby.
-fn guards_commits(host: &AgentHost, resource_id: &str) -> bool {
+fn guards_commits(host: &NodeAgentContext, resource_id: &str) -> bool {
     host.server_of(resource_id)
         .is_some_and(|server| server.guards_commits())
 }
 
 /// The endpoint record that the instance should have, if it differs from the stored one.
 fn endpoint_of(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     id: &str,
     record: &Instance,
 ) -> Result<Option<Endpoint>, CatalogError> {

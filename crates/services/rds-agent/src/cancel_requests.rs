@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use quorate_control::StoredRecord;
 use quorate_rds::model::Instance;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 
 /// The RPC method for cancel requests.
 pub const CANCEL_METHOD: &str = "rds.cancel";
@@ -26,11 +26,11 @@ pub struct CancelQueryRequest {
 }
 
 /// Answers cancel requests for the members of this node.
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let host = host.clone();
     router.on(
         CANCEL_METHOD,
-        move |_: RpcPeer, question: CancelQueryRequest| {
+        move |_: AuthenticatedRpcCaller, question: CancelQueryRequest| {
             let host = host.clone();
             async move { deliver(&host, &question).await }
         },
@@ -38,7 +38,7 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
 }
 
 /// Delivers a cancel request if that is safe, and returns whether the engine got it.
-async fn deliver(host: &AgentHost, question: &CancelQueryRequest) -> Result<bool, String> {
+async fn deliver(host: &NodeAgentContext, question: &CancelQueryRequest) -> Result<bool, String> {
     let read = host.catalog.view().read::<Instance>(&question.instance);
     let stored: Option<StoredRecord<Instance>> = read.map_err(|e| e.to_string())?;
     let stored = stored.ok_or_else(|| String::from("there is no such instance"))?;

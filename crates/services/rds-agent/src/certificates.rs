@@ -4,11 +4,11 @@ use std::io;
 
 use quorate_base::Revision;
 use quorate_control::{DIRECTORY_ID, certificate_names};
-use quorate_engines::{EngineError, MemberPaths, SqlServer, TlsPem};
-use quorate_rds::cross_region::CertificateInputs;
-use quorate_region::{IssuedCertificate, NodeDirectory};
+use quorate_engines::{EngineError, MemberPaths, SqlServer, TlsPemBundle};
+use quorate_rds::cross_region::EngineCertificateInputs;
+use quorate_region::{IssuedCertificate, NodeDirectoryUpdates};
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 
 const DOING: &str = "make a certificate";
@@ -18,7 +18,7 @@ const DOING: &str = "make a certificate";
 pub struct MemberCertificates {
     /// The inputs from which the server's TLS certificates were made at the last poll. The certificate files, and any server
     /// started since, reflect at least these.
-    current: Option<CertificateInputs>,
+    current: Option<EngineCertificateInputs>,
     /// The revision of the region's host directory at the last poll. A new host adds a name to the certificates.
     directory: Option<Revision>,
 }
@@ -28,7 +28,7 @@ impl MemberCertificates {
     /// not hold up a failover.
     pub async fn keep(
         &mut self,
-        host: &AgentHost,
+        host: &NodeAgentContext,
         paths: &MemberPaths,
         resource_id: &str,
         server: Option<&dyn SqlServer>,
@@ -36,10 +36,10 @@ impl MemberCertificates {
         let directory = host
             .catalog
             .view()
-            .revision_of::<NodeDirectory>(DIRECTORY_ID);
+            .revision_of::<NodeDirectoryUpdates>(DIRECTORY_ID);
         let has_new_names = std::mem::replace(&mut self.directory, directory) != directory;
         let renewed = async {
-            let trust = CertificateInputs::of(host.catalog.view(), resource_id)?;
+            let trust = EngineCertificateInputs::of(host.catalog.view(), resource_id)?;
             if (has_new_names || self.current.as_ref() != Some(&trust))
                 && paths.server_tls().cert.exists()
             {
@@ -66,21 +66,22 @@ impl MemberCertificates {
 
 /// Makes an engine's folder ready, with fresh certificates of the instance or cluster with this resource id.
 pub fn prepare_folder(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     paths: &MemberPaths,
     resource_id: &str,
 ) -> Result<(), EngineError> {
     paths.prepare(&host.account)?;
-    let trust = CertificateInputs::of(host.catalog.view(), resource_id).map_err(io::Error::other);
+    let trust =
+        EngineCertificateInputs::of(host.catalog.view(), resource_id).map_err(io::Error::other);
     let trust = trust.map_err(EngineError::io(DOING))?;
     write_server(host, paths, &trust)?;
     write_client(host, paths, &trust)
 }
 
 fn write_server(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     paths: &MemberPaths,
-    trust: &CertificateInputs,
+    trust: &EngineCertificateInputs,
 ) -> Result<(), EngineError> {
     let names = certificate_names(
         host.catalog.view(),
@@ -97,16 +98,16 @@ fn write_server(
 }
 
 fn write_client(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     paths: &MemberPaths,
-    trust: &CertificateInputs,
+    trust: &EngineCertificateInputs,
 ) -> Result<(), EngineError> {
     let client = trust.client(&host.issuer).map_err(EngineError::io(DOING))?;
     paths.write_client_tls(&host.account, &pem(client))
 }
 
-pub(crate) fn pem(issued: IssuedCertificate) -> TlsPem {
-    TlsPem {
+pub(crate) fn pem(issued: IssuedCertificate) -> TlsPemBundle {
+    TlsPemBundle {
         cert: issued.chain_pem,
         key: issued.key_pem,
         ca: issued.root_pem,

@@ -5,21 +5,21 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_engines::MaintenanceRequest;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_engines::DataRepairRequest;
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
-use crate::scrub::ScrubRecord;
+use crate::scrub::LastCopyScrub;
 
-/// The RPC method. It takes an instance's resource id and a [`DataCopyCommand`], and returns a [`DataCopyState`].
+/// The RPC method. It takes an instance's resource id and a [`CopyInspectionCommand`], and returns a [`InstanceCopyInspection`].
 pub const COPY_METHOD: &str = "rds.copy";
 
 /// An order that a node carries out before it describes its copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum DataCopyCommand {
+pub enum CopyInspectionCommand {
     /// Nothing.
     Describe,
     /// Write its changed pages, so that a scrub of any copy can judge them.
@@ -32,7 +32,7 @@ pub enum DataCopyCommand {
 
 /// The state of a node's copy of an instance.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct DataCopyState {
+pub struct InstanceCopyInspection {
     /// The node's time.
     pub now: UnixMillis,
     /// Whether the node has a whole data folder.
@@ -42,18 +42,18 @@ pub struct DataCopyState {
     /// The end of its log: a position in the WAL, or the number of the last transaction. A copy that does not run is verified.
     pub position: Option<u64>,
     /// Its last scrub.
-    pub scrub: Option<ScrubRecord>,
+    pub scrub: Option<LastCopyScrub>,
     /// Whether a scrub is asked for or under way.
     pub is_scrub_wanted: bool,
     /// Whether it is to be replaced.
     pub is_rebuild_wanted: bool,
 }
 
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let host = host.clone();
     router.on(
         COPY_METHOD,
-        move |_: RpcPeer, (id, order): (String, DataCopyCommand)| {
+        move |_: AuthenticatedRpcCaller, (id, order): (String, CopyInspectionCommand)| {
             let host = host.clone();
             async move {
                 answer(&host, &id, order)
@@ -65,10 +65,10 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
 }
 
 async fn answer(
-    host: &Arc<AgentHost>,
+    host: &Arc<NodeAgentContext>,
     id: &str,
-    order: DataCopyCommand,
-) -> Result<DataCopyState, ReconcileError> {
+    order: CopyInspectionCommand,
+) -> Result<InstanceCopyInspection, ReconcileError> {
     let Some(assignment) = MemberAssignment::at(&host.catalog, id)? else {
         return Err(ReconcileError::Host(String::from(
             "there is no such DB instance",
@@ -77,15 +77,17 @@ async fn answer(
     let (member, engine) = (super::main_loop::member(host, id)?, assignment.engine());
     let (holds_data, runs) = (engine.holds_data(&member)?, host.server_of(id).is_some());
     match order {
-        DataCopyCommand::PrepareScrub if runs => engine.prepare_scrub(&member, &assignment).await?,
-        DataCopyCommand::Scrub if runs => member
+        CopyInspectionCommand::PrepareScrub if runs => {
+            engine.prepare_scrub(&member, &assignment).await?
+        }
+        CopyInspectionCommand::Scrub if runs => member
             .paths
-            .ask_for(MaintenanceRequest::Scrub, &host.account)?,
-        DataCopyCommand::Rebuild if holds_data => {
+            .ask_for(DataRepairRequest::Scrub, &host.account)?,
+        CopyInspectionCommand::Rebuild if holds_data => {
             verify_source(&member, &assignment).await?;
             member
                 .paths
-                .ask_for(MaintenanceRequest::Rebuild, &host.account)?
+                .ask_for(DataRepairRequest::Rebuild, &host.account)?
         }
         _ => {}
     }
@@ -103,14 +105,14 @@ async fn answer(
     } else {
         None
     };
-    Ok(DataCopyState {
+    Ok(InstanceCopyInspection {
         now: UnixMillis::now(),
         holds_data,
         runs,
         position: position.map(|end| end.0),
         scrub: member.last_scrub(),
-        is_scrub_wanted: member.paths.is_asked_for(MaintenanceRequest::Scrub),
-        is_rebuild_wanted: member.paths.is_asked_for(MaintenanceRequest::Rebuild),
+        is_scrub_wanted: member.paths.is_asked_for(DataRepairRequest::Scrub),
+        is_rebuild_wanted: member.paths.is_asked_for(DataRepairRequest::Rebuild),
     })
 }
 

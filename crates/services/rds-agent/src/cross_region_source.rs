@@ -6,15 +6,15 @@ use quorate_base::{Epoch, RegionName};
 use quorate_engines::EngineError;
 use quorate_neighbours::NeighbourRegion;
 use quorate_rds::cross_region::CrossRegionRelay;
-use quorate_rds::model::{CrossRegionSource, SourceRegionContact};
+use quorate_rds::model::{CrossRegionInstanceSource, SourceRegionContact};
 use quorate_rds::offerings::EngineProgram;
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
-impl AgentHost {
+impl NodeAgentContext {
     /// The local relay address at which `replica` reaches its cross-region source's primary of this epoch. A relay to an earlier
     /// primary is replaced.
     ///
@@ -57,12 +57,12 @@ impl LocalMember {
         let following = host
             .catalog
             .view()
-            .read::<CrossRegionSource>(&self.resource_id)?;
+            .read::<CrossRegionInstanceSource>(&self.resource_id)?;
         let Some(following) = following.filter(|_| instance.source.is_some()) else {
             self.relay = None;
             return Ok(());
         };
-        let CrossRegionSource {
+        let CrossRegionInstanceSource {
             region,
             mut source,
             contact,

@@ -12,12 +12,14 @@ use tokio::runtime::Handle;
 
 use quorate_archive::Archive;
 use quorate_base::NodeId;
-use quorate_control::{Catalog, CatalogError, HeavyWorkQueue, Lease, NodeRecord, RegionLinks};
-use quorate_disposal::RetiredCopies;
-use quorate_engines::supervisor::SupervisorProgram;
-use quorate_engines::{EngineAccount, SqlServer};
+use quorate_control::{
+    Catalog, CatalogError, CrossRegionCaller, HeavyWorkQueue, NodeLeaseHandle, NodeRecord,
+};
+use quorate_disposal::RetiredCopyStore;
+use quorate_engines::guard::EngineGuardProgram;
+use quorate_engines::{EngineOsAccount, SqlServer};
 use quorate_metrics::MetricRecorder;
-use quorate_rds::events::ResourceOwner;
+use quorate_rds::events::RegionAccount;
 use quorate_region::EngineCertificateIssuer;
 use quorate_region::transport::RpcClient;
 
@@ -33,7 +35,7 @@ pub struct AgentConfig {
     /// The node on which the agent runs.
     pub node: NodeId,
     /// The region and account that own the resources, for ARNs in events.
-    pub owner: ResourceOwner,
+    pub owner: RegionAccount,
     /// The IP address on which the node's database servers listen.
     pub engine_ip: IpAddr,
     /// The addresses and host names of the gateways' endpoints, which go into the engines' TLS certificates.
@@ -51,13 +53,13 @@ pub struct AgentConfig {
 }
 
 /// The agent's shared dependencies.
-pub struct AgentHost {
+pub struct NodeAgentContext {
     /// The agent's configuration.
     pub config: AgentConfig,
     /// The client of the region's catalog.
     pub catalog: Catalog,
     /// The node's lease.
-    pub lease: Lease,
+    pub lease: NodeLeaseHandle,
     /// The runtime that renews the node's lease. The members' reconcile loops run on other threads, where they may block on the
     /// disk.
     pub(crate) lease_threads: Handle,
@@ -67,9 +69,9 @@ pub struct AgentHost {
     /// The issuer of the engines' certificates.
     pub issuer: EngineCertificateIssuer,
     /// The OS account that engines run as.
-    pub account: EngineAccount,
+    pub account: EngineOsAccount,
     /// The supervisor program (guard) through which the node starts its engines.
-    pub guard: SupervisorProgram,
+    pub guard: EngineGuardProgram,
     /// The engines installed on the host. More may be added while the node runs.
     installs: RwLock<Arc<InstalledEngines>>,
     /// The backup archive that holds snapshots; none if this node has no usable archive.
@@ -79,29 +81,29 @@ pub struct AgentHost {
     /// The RPC client for other nodes.
     pub(crate) caller: Arc<RpcClient>,
     /// The links to other regions.
-    pub links: Arc<RegionLinks>,
+    pub links: Arc<CrossRegionCaller>,
     /// The recorder of the node's metrics.
     pub recorder: MetricRecorder,
     /// The running servers by resource id, for calls from other processes.
     servers: Mutex<BTreeMap<String, Arc<dyn SqlServer>>>,
 }
 
-impl AgentHost {
+impl NodeAgentContext {
     /// Creates the state that all of a node's DB instances share in its RDS agent.
     #[must_use]
     pub fn new(
         config: AgentConfig,
         catalog: Catalog,
-        lease: Lease,
+        lease: NodeLeaseHandle,
         issuer: EngineCertificateIssuer,
-        account: EngineAccount,
+        account: EngineOsAccount,
         installs: InstalledEngines,
         caller: Arc<RpcClient>,
-    ) -> AgentHost {
-        let guard = SupervisorProgram::own();
-        AgentHost {
+    ) -> NodeAgentContext {
+        let guard = EngineGuardProgram::own();
+        NodeAgentContext {
             config,
-            links: RegionLinks::new(catalog.view().clone()),
+            links: CrossRegionCaller::new(catalog.view().clone()),
             catalog,
             lease,
             lease_threads: Handle::current(),
@@ -121,21 +123,21 @@ impl AgentHost {
 
     /// Sets the archive for snapshots.
     #[must_use]
-    pub fn with_archive(self, archive: Option<Archive>) -> AgentHost {
-        AgentHost { archive, ..self }
+    pub fn with_archive(self, archive: Option<Archive>) -> NodeAgentContext {
+        NodeAgentContext { archive, ..self }
     }
 
     /// Sets the recorder for metrics.
     #[must_use]
-    pub fn with_recorder(self, recorder: MetricRecorder) -> AgentHost {
-        AgentHost { recorder, ..self }
+    pub fn with_recorder(self, recorder: MetricRecorder) -> NodeAgentContext {
+        NodeAgentContext { recorder, ..self }
     }
 
     /// Sets the service that verifies IAM tokens.
     #[must_use]
-    pub fn with_logins(self, logins: IamTokenVerifier) -> AgentHost {
+    pub fn with_logins(self, logins: IamTokenVerifier) -> NodeAgentContext {
         let logins = Some(logins);
-        AgentHost { logins, ..self }
+        NodeAgentContext { logins, ..self }
     }
 
     pub(crate) fn servers(&self) -> MutexGuard<'_, BTreeMap<String, Arc<dyn SqlServer>>> {
@@ -156,8 +158,8 @@ impl AgentHost {
     }
 
     /// The node's retired copies.
-    pub(crate) fn retired(&self) -> RetiredCopies {
-        RetiredCopies::beside(&self.config.folder)
+    pub(crate) fn retired(&self) -> RetiredCopyStore {
+        RetiredCopyStore::beside(&self.config.folder)
     }
 
     /// Calls another node of the region.

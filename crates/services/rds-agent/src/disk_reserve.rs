@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use quorate_rds::decide::disk_reserve::DiskUsage;
+use quorate_rds::decide::disk_reserve::FileSystemSpace;
 use quorate_rds::decide::member::{MemberStep, MemberStepInputs};
-use quorate_rds::model::{EngineState, EventCategory};
+use quorate_rds::model::{EventCategory, ReportedMemberEngineState};
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
@@ -15,7 +15,7 @@ const INODES_MIN: u64 = 64;
 
 /// The file system that holds `path`; none if it does not tell its size.
 #[must_use]
-pub fn disk_of(path: &Path) -> Option<DiskUsage> {
+pub fn disk_of(path: &Path) -> Option<FileSystemSpace> {
     let found = nix::sys::statvfs::statvfs(path)
         .inspect_err(
             |error| tracing::warn!(%error, path = %path.display(), "a disk cannot be measured"),
@@ -28,7 +28,7 @@ pub fn disk_of(path: &Path) -> Option<DiskUsage> {
     } else {
         found.blocks_available()
     };
-    (found.blocks() > 0).then(|| DiskUsage {
+    (found.blocks() > 0).then(|| FileSystemSpace {
         total_bytes: found.blocks().saturating_mul(found.fragment_size()),
         free_bytes: free_blocks.saturating_mul(found.fragment_size()),
     })
@@ -62,13 +62,17 @@ impl LocalMember {
                 MemberStep::Supervise | MemberStep::StartFollower(Some(_))
             );
         let is_stopped = self.engine.is_none();
-        let lacks_space = |disk: DiskUsage| disk.stops_follower(is_stopped || rewinds);
+        let lacks_space = |disk: FileSystemSpace| disk.stops_follower(is_stopped || rewinds);
         if !(receives || rewinds) || !disk_of(self.paths.root()).is_some_and(lacks_space) {
             return Ok(false);
         }
         self.kill_engine().await;
         self.storage_full = true;
-        self.report_state(EngineState::Down, facts, Some("its disk is nearly full"));
+        self.report_state(
+            ReportedMemberEngineState::Down,
+            facts,
+            Some("its disk is nearly full"),
+        );
         if !is_stopped {
             let message = format!(
                 "The copy on node {} was stopped, because that node's disk is nearly full. It starts again when there is space.",

@@ -9,11 +9,11 @@ use futures_util::future::OptionFuture;
 
 use quorate_control::keep_recording;
 use quorate_engines::{
-    EngineError, FlushedPositionFile, MaintenanceRequest, ReceivedTransaction, blocking,
+    DataRepairRequest, EngineError, FlushedPositionFile, LastRelayLogTransaction, blocking,
 };
 use quorate_integrity::ExtentCheckDepth;
 
-use crate::engine::ServerHandle;
+use crate::engine_traits::ServerHandle;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
@@ -54,7 +54,7 @@ impl LocalMember {
 
     /// Records the last transaction of a standby's relay log.
     async fn record_received(&self, server: &ServerHandle) {
-        let record = |[first, previous, recorded]: [Option<ReceivedTransaction>; 3]| async move {
+        let record = |[first, previous, recorded]: [Option<LastRelayLogTransaction>; 3]| async move {
             // A read replica has acknowledged nothing, and a delayed one discards its relay log on purpose.
             if self.assignment()?.instance().has_only_followed() {
                 return Ok([None; 3]);
@@ -108,7 +108,7 @@ impl LocalMember {
                 .is_some_and(|it| !it.report.bad.is_empty());
             if (failures > known || lost.is_some()) && !is_known {
                 self.paths
-                    .ask_for(MaintenanceRequest::Scrub, &self.host.account)?;
+                    .ask_for(DataRepairRequest::Scrub, &self.host.account)?;
             }
             Ok::<_, ReconcileError>((failures, Some(began + began.elapsed() * 100)))
         };

@@ -4,17 +4,17 @@ use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::time::Duration;
 
 use quorate_base::NodeId;
-use quorate_engines::logins::TokenLoginMode;
+use quorate_engines::token_logins::TokenLoginMode;
 use quorate_engines::{EngineError, MemberPaths};
 use quorate_postgres::{PostgresConfig, UpstreamSettings};
 use quorate_rds::decide::member::UpstreamPrimary;
+use quorate_rds::desired_parameters::DesiredParameters;
 use quorate_rds::model::Instance;
-use quorate_rds::parameters::DesiredParameters;
 use rand::RngExt;
 
 use crate::assignment::MemberAssignment;
 use crate::certificates::prepare_folder;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
@@ -172,7 +172,7 @@ impl LocalMember {
 
 /// Chooses an engine's listen address: the one in the catalog if it is free, else another.
 pub fn listen_address(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     known: Option<SocketAddr>,
 ) -> Result<SocketAddr, EngineError> {
     let ip = host.config.engine_ip;

@@ -7,13 +7,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use quorate_base::Backoff;
-use quorate_engines::{CgroupLimits, EngineError, ExitKind};
+use quorate_engines::{CgroupLimits, EngineError, EngineExitKind};
 use quorate_postgres::UpstreamSettings;
+use quorate_rds::desired_parameters::DesiredParameters;
 use quorate_rds::model::{
-    EventCategory, Instance, InstanceOperation, MemberState, ParameterGroup, TopologyRole,
+    CopyLifecycleState, EventCategory, Instance, ParameterGroup, QueuedInstanceOperation,
+    TopologyRole,
 };
 use quorate_rds::offerings::find_class;
-use quorate_rds::parameters::DesiredParameters;
 use quorate_rds::withheld_parameters::WithheldParameters;
 use tokio::time::Instant;
 
@@ -33,7 +34,7 @@ const EARLY_WITHIN: Duration = Duration::from_secs(60);
 
 /// Tracks an engine's failed starts: the backoff between attempts, and the parameters that are withheld so that it can start.
 #[derive(Debug, Default)]
-pub(crate) struct FailedStarts {
+pub(crate) struct EngineStartBackoff {
     /// The configuration that was tried. A changed one is tried without backoff.
     tried: String,
     since: Option<Instant>,
@@ -55,7 +56,7 @@ pub(crate) struct EngineStartOptions {
     pub(crate) fenced: bool,
 }
 
-impl FailedStarts {
+impl EngineStartBackoff {
     /// Whether the backoff before the next attempt is still running.
     pub(crate) fn is_backing_off(&self, assignment: &MemberAssignment) -> bool {
         let is_due = self.rest_until.is_none_or(|until| Instant::now() >= until);
@@ -84,8 +85,9 @@ impl FailedStarts {
     }
 
     /// Counts the end of an engine that had started. Returns true if it has now ended by its own fault too often in a row.
-    pub(crate) fn keeps_crashing(&mut self, exit: &ExitKind) -> bool {
-        let is_own_fault = matches!(exit, ExitKind::Crashed { exit, .. } if exit != "signal 9");
+    pub(crate) fn keeps_crashing(&mut self, exit: &EngineExitKind) -> bool {
+        let is_own_fault =
+            matches!(exit, EngineExitKind::Crashed { exit, .. } if exit != "signal 9");
         let is_early = is_own_fault
             && self
                 .came_up_at
@@ -152,13 +154,13 @@ impl LocalMember {
     /// Abandons the failover that was to apply a new instance class or version, because the standby fails to start with that. The
     /// primary is rebooted in place instead.
     async fn give_up_renewal(&self, assignment: &MemberAssignment) -> Result<(), ReconcileError> {
-        if assignment.instance().order != Some(InstanceOperation::RenewStandby) {
+        if assignment.instance().order != Some(QueuedInstanceOperation::RenewStandby) {
             return Ok(());
         }
         assignment
             .change(&self.host, None, |instance| {
-                if instance.order == Some(InstanceOperation::RenewStandby) {
-                    instance.order = Some(InstanceOperation::Reboot);
+                if instance.order == Some(QueuedInstanceOperation::RenewStandby) {
+                    instance.order = Some(QueuedInstanceOperation::Reboot);
                 }
             })
             .await
@@ -214,7 +216,7 @@ impl LocalMember {
         let message = format!("The DB instance does not start: {}", error.reason());
         let event = Some((message.as_str(), EventCategory::Failure));
         if let Err(e) = self
-            .set_state(&assignment, MemberState::Failed, event)
+            .set_state(&assignment, CopyLifecycleState::Failed, event)
             .await
         {
             // Only log the error: the engine's next failed step records the failure in the catalog again.

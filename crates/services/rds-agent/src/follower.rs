@@ -1,9 +1,11 @@
 //! Supervision of a standby or a read replica.
 
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_rds::decide::member::MemberStepInputs;
 use quorate_rds::decide::rolling_restart::{RollingRestartStep, decide_standby_renewal};
-use quorate_rds::model::{EngineState, EventCategory, Instance, InstanceOperation};
+use quorate_rds::model::{
+    EventCategory, Instance, QueuedInstanceOperation, ReportedMemberEngineState,
+};
 use quorate_rds::proxies::PlannedInterruption;
 
 use crate::assignment::MemberAssignment;
@@ -16,7 +18,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         if let Some(progress) = self.restart_reader(assignment).await? {
             return Ok(progress);
         }
@@ -25,7 +27,7 @@ impl LocalMember {
         }
         match self.engine.as_ref().map(|engine| engine.server.clone()) {
             Some(server) => server.follow_round(self, assignment, facts).await,
-            None => Ok(ReconcileOutcome::Done),
+            None => Ok(MemberReconcileOutcome::Done),
         }
     }
 
@@ -62,7 +64,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<Option<ReconcileOutcome>, ReconcileError> {
+    ) -> Result<Option<MemberReconcileOutcome>, ReconcileError> {
         let instance = assignment.instance();
         let Some(engine) = self
             .engine
@@ -80,9 +82,9 @@ impl LocalMember {
             RollingRestartStep::Keep => return Ok(None),
             RollingRestartStep::Restart => {
                 if self.awaits_proxies(assignment).await? {
-                    return Ok(Some(ReconcileOutcome::Waiting));
+                    return Ok(Some(MemberReconcileOutcome::Waiting));
                 }
-                self.report_state(EngineState::Starting, facts, None);
+                self.report_state(ReportedMemberEngineState::Starting, facts, None);
                 self.restart(None).await?;
                 self.release_proxies(assignment).await?;
             }
@@ -90,27 +92,27 @@ impl LocalMember {
                 assignment
                     .change(&self.host, None, |now| {
                         if now.order == instance.order && now.settings == *settings {
-                            now.order = Some(InstanceOperation::HandOver);
+                            now.order = Some(QueuedInstanceOperation::HandOver);
                         }
                     })
                     .await?;
             }
         }
-        Ok(Some(ReconcileOutcome::Done))
+        Ok(Some(MemberReconcileOutcome::Done))
     }
 
     /// Restarts a reader of a Multi-AZ DB cluster when a user has ordered it.
     async fn restart_reader(
         &mut self,
         assignment: &MemberAssignment,
-    ) -> Result<Option<ReconcileOutcome>, ReconcileError> {
+    ) -> Result<Option<MemberReconcileOutcome>, ReconcileError> {
         let zone = Some(self.host.config.node.zone());
         let form = assignment.instance().cluster.as_ref();
         if form.is_none_or(|form| form.restart != zone) {
             return Ok(None);
         }
         if self.awaits_proxies(assignment).await? {
-            return Ok(Some(ReconcileOutcome::Waiting));
+            return Ok(Some(MemberReconcileOutcome::Waiting));
         }
         assignment
             .change(&self.host, None, |instance| {
@@ -121,7 +123,7 @@ impl LocalMember {
             .await?;
         self.restart(None).await?;
         self.release_proxies(assignment).await?;
-        Ok(Some(ReconcileOutcome::Done))
+        Ok(Some(MemberReconcileOutcome::Done))
     }
 
     /// Opens a read replica's endpoint; restarts its engine when a reboot was requested.
@@ -145,7 +147,7 @@ impl LocalMember {
                         return;
                     }
                     instance.topology.become_followable(epoch);
-                    if rebooted && instance.order == Some(InstanceOperation::Reboot) {
+                    if rebooted && instance.order == Some(QueuedInstanceOperation::Reboot) {
                         instance.order = None;
                     }
                     instance.parameters_applied = instance.parameters_applied.restarted(&digest);
@@ -154,7 +156,7 @@ impl LocalMember {
             self.rebooting = false;
             return Ok(true);
         }
-        if instance.order == Some(InstanceOperation::Reboot) {
+        if instance.order == Some(QueuedInstanceOperation::Reboot) {
             self.restart(instance.order.as_ref()).await?;
             return Ok(true);
         }

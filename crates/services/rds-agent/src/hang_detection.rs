@@ -12,13 +12,14 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn};
 use quorate_engines::{SqlServer, WalPosition};
 use quorate_rds::clusters::model::{Cluster, MemberDesiredState};
-use quorate_rds::decide::hang_detection::{HangProbe, PROBE_EVERY, is_hung, is_stalled};
+use quorate_rds::decide::hang_detection::{HangProbeResult, PROBE_EVERY, is_hung, is_stalled};
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
-    DesiredState, EventCategory, Instance, InstanceOperation, MemberReport, MemberState,
+    CopyLifecycleState, DesiredInstanceState, EventCategory, Instance, MemberReport,
+    QueuedInstanceOperation,
 };
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 
 /// A node warns of an engine from this many probes on, and its resource then counts as taking no writes.
@@ -26,7 +27,7 @@ const STALLS_TO_WARN: u32 = 2;
 
 /// An engine's record of probes.
 #[derive(Clone, Copy, Default)]
-struct ProbeHistory {
+struct HangProbeHistory {
     process: Option<u32>,
     /// The number of probes in a row that found it stalled.
     stalls: u32,
@@ -35,8 +36,8 @@ struct ProbeHistory {
 }
 
 /// Watches the engines until the future is dropped.
-pub(crate) async fn watch_engines(host: &Arc<AgentHost>) {
-    let mut histories: BTreeMap<String, ProbeHistory> = BTreeMap::new();
+pub(crate) async fn watch_engines(host: &Arc<NodeAgentContext>) {
+    let mut histories: BTreeMap<String, HangProbeHistory> = BTreeMap::new();
     loop {
         let next = Instant::now() + PROBE_EVERY;
         let (servers, before) = (host.servers().clone(), std::mem::take(&mut histories));
@@ -70,13 +71,13 @@ pub(crate) async fn watch_engines(host: &Arc<AgentHost>) {
 }
 
 async fn watch(
-    host: &Arc<AgentHost>,
+    host: &Arc<NodeAgentContext>,
     id: &str,
     server: &dyn SqlServer,
-    known: ProbeHistory,
-) -> ProbeHistory {
+    known: HangProbeHistory,
+) -> HangProbeHistory {
     let process = server.process();
-    let mut history = ProbeHistory {
+    let mut history = HangProbeHistory {
         process: process.pid(),
         stalls: 0,
         replay_at: None,
@@ -115,7 +116,7 @@ async fn watch(
 }
 
 /// How far a PostgreSQL has replayed, if it has whole records left and no reason to wait. One that does not answer is left to the ping.
-async fn pending_replay(host: &AgentHost, id: &str) -> Option<WalPosition> {
+async fn pending_replay(host: &NodeAgentContext, id: &str) -> Option<WalPosition> {
     let server = host.postgres_server(id).ok()?;
     let wal = server.flushed_wal().await.ok()?;
     let replayed = wal.replayed.filter(|at| Some(*at) < wal.flushed)?;
@@ -125,45 +126,45 @@ async fn pending_replay(host: &AgentHost, id: &str) -> Option<WalPosition> {
 
 /// The instance's name and the evidence, unless the engine simply answers.
 async fn probe(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     resource_id: &str,
     server: &dyn SqlServer,
     answers_ping: bool,
     is_replay_stuck: bool,
-) -> Result<Option<(String, HangProbe)>, ReconcileError> {
+) -> Result<Option<(String, HangProbeResult)>, ReconcileError> {
     if answers_ping && !is_replay_stuck && !server.process().is_stopped() {
         return Ok(None);
     }
-    let facts = HangProbe {
+    let facts = HangProbeResult {
         answers_ping,
         is_replay_stuck,
         answers_login: timeout(PROBE_EVERY / 2, server.answers_login())
             .await
             .is_ok(),
         vitals: server.process().vitals().await?,
-        ..HangProbe::default()
+        ..HangProbeResult::default()
     };
     Ok(with_role(host, resource_id, facts)?)
 }
 
 fn with_role(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     resource_id: &str,
-    mut facts: HangProbe,
-) -> Result<Option<(String, HangProbe)>, CatalogError> {
+    mut facts: HangProbeResult,
+) -> Result<Option<(String, HangProbeResult)>, CatalogError> {
     let (view, node) = (host.catalog.view(), &host.config.node);
     if let Some(stored) = view.find(|it: &Instance| it.resource_id == resource_id)? {
         let (instance, topology) = (&stored.record, &stored.record.topology);
         facts.writes = topology.primary.as_ref() == Some(node);
         let reboots = matches!(
             instance.order,
-            Some(InstanceOperation::Reboot | InstanceOperation::RebootWithFailover)
+            Some(QueuedInstanceOperation::Reboot | QueuedInstanceOperation::RebootWithFailover)
         );
         let is_replaced = topology
             .members
             .get(node)
-            .is_none_or(|own| own.state == MemberState::Building);
-        facts.is_to_end = instance.desired != DesiredState::Running
+            .is_none_or(|own| own.state == CopyLifecycleState::Building);
+        facts.is_to_end = instance.desired != DesiredInstanceState::Running
             || if facts.writes { reboots } else { is_replaced };
         return Ok(Some((stored.id, facts)));
     }
@@ -174,14 +175,14 @@ fn with_role(
             facts.writes = cluster.writer.as_ref() == Some(name);
             facts.is_to_end = member.order.is_some()
                 || member.desired != MemberDesiredState::Running
-                || cluster.desired != DesiredState::Running;
+                || cluster.desired != DesiredInstanceState::Running;
             return Ok(Some((name.clone(), facts)));
         }
     }
     Ok(None)
 }
 
-async fn report(host: Arc<AgentHost>, instance: String) {
+async fn report(host: Arc<NodeAgentContext>, instance: String) {
     let zone = host.config.node.zone();
     let message = format!("The database engine in {zone} was hung, and was killed");
     let (now, owner) = (UnixMillis::now(), &host.config.owner);

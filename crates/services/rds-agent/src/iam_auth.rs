@@ -10,16 +10,16 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_control::{Catalog, gateway_names};
-use quorate_engines::logins::{
+use quorate_engines::token_logins::{
     LdapLoginServer, LoginAuthorizer, LoginServerAddress, TokenLoginMode, TokenLoginRequest,
 };
-use quorate_engines::{EngineAccount, EngineError};
+use quorate_engines::{EngineError, EngineOsAccount};
 use quorate_postgres::PostgresInstall;
-use quorate_wire::access::RequiredPermission;
-use quorate_wire::sigv4::token::{ExpectedLogin, LoginCheck, RDS};
+use quorate_wire::call_permissions::RequiredPermission;
+use quorate_wire::sigv4::login_token::{ExpectedLogin, LoginTokenChecker, RDS};
 
-use crate::dependencies::AgentHost;
-use crate::iam_auth::token_endpoints::TokenEndpoints;
+use crate::dependencies::NodeAgentContext;
+use crate::iam_auth::token_endpoints::IamLoginEndpoints;
 
 /// The first PostgreSQL version in which a role's creator automatically becomes a member of it.
 const MAKERS_ARE_MEMBERS_SINCE: u32 = 16;
@@ -31,7 +31,7 @@ pub struct IamTokenVerifier {
     endpoint_address: IpAddr,
     /// Further names under which clients reach endpoints.
     endpoint_names: Vec<String>,
-    check: LoginCheck,
+    check: LoginTokenChecker,
 }
 
 impl IamTokenVerifier {
@@ -40,10 +40,10 @@ impl IamTokenVerifier {
     /// # Errors
     /// [`EngineError::Io`] when loopback has no port for it.
     pub fn open(
-        account: &EngineAccount,
+        account: &EngineOsAccount,
         endpoint_address: IpAddr,
         endpoint_names: Vec<String>,
-        check: LoginCheck,
+        check: LoginTokenChecker,
     ) -> Result<IamTokenVerifier, EngineError> {
         let login_server = LdapLoginServer::open(account).map_err(EngineError::io(
             "listen for the engines' requests to verify tokens",
@@ -57,7 +57,7 @@ impl IamTokenVerifier {
     }
 }
 
-impl AgentHost {
+impl NodeAgentContext {
     /// The IAM token configuration for a PostgreSQL of this version. `member` is the server's resource id.
     #[must_use]
     pub fn token_logins(
@@ -146,8 +146,8 @@ impl AgentHost {
     }
 }
 
-fn ways(catalog: &Catalog, member: &str) -> Result<TokenEndpoints, String> {
-    let found = TokenEndpoints::to(catalog, member).map_err(|error| {
+fn ways(catalog: &Catalog, member: &str) -> Result<IamLoginEndpoints, String> {
+    let found = IamLoginEndpoints::to(catalog, member).map_err(|error| {
         tracing::error!(%error, "the catalog cannot be read");
         String::from("The catalog cannot be read.")
     })?;

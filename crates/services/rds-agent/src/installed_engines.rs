@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use quorate_control::{CatalogError, Txn};
 use quorate_mysql::{MysqlEnvironment, MysqlInstall, lacks_tokens};
 use quorate_postgres::PostgresInstall;
-use quorate_rds::model::{EngineVersion, HostEngineList};
+use quorate_rds::model::{HostEngineList, InstalledEngineVersion};
 use quorate_rds::offerings::{EngineProgram, PRELOAD_LIBRARIES};
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 
 /// The engines installed on a host. If an engine is missing, the node reports that and does not run it.
 #[derive(Debug, Clone, Default)]
@@ -38,8 +38,8 @@ impl InstalledEngines {
         all.filter_map(|install| Some((install.version().to_string(), install.lacks_tokens()?)))
     }
 
-    pub(crate) fn versions(&self) -> Vec<EngineVersion> {
-        let of = |program: EngineProgram, version: String| EngineVersion {
+    pub(crate) fn versions(&self) -> Vec<InstalledEngineVersion> {
+        let of = |program: EngineProgram, version: String| InstalledEngineVersion {
             engine: program.name().to_owned(),
             version,
         };
@@ -57,7 +57,7 @@ fn volumes_refused() -> Option<String> {
     Some(format!("{why}; then restart the node."))
 }
 
-impl AgentHost {
+impl NodeAgentContext {
     /// Tells the catalog which engines this host has.
     ///
     /// # Errors
@@ -81,7 +81,7 @@ impl AgentHost {
                 .collect(),
             without_aurora_tables,
         };
-        quorate_rds::cross_region::CertificateInputs::begin(&self.catalog).await?;
+        quorate_rds::cross_region::EngineCertificateInputs::begin(&self.catalog).await?;
         let txn = Txn::new().put(self.config.node.as_str(), &host);
         self.catalog.commit(txn).await.map(|_| ())
     }

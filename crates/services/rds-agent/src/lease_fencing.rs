@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use quorate_engines::LeaseDeadline;
 use quorate_rds::model::Instance;
 
-use crate::dependencies::AgentHost;
-use crate::engine::ServerHandle;
+use crate::dependencies::NodeAgentContext;
+use crate::engine_traits::ServerHandle;
 
 /// The deadline at which the supervisor process (guard) fences the engine, for a lease that ends at `until`.
 pub(crate) fn deadline(until: Option<Instant>) -> LeaseDeadline {
@@ -23,7 +23,7 @@ pub(crate) fn deadline(until: Option<Instant>) -> LeaseDeadline {
 /// Sends each lease renewal to the engine's supervisor process (guard), in a task of its own: a slow step must not let the lease
 /// run out.
 pub(crate) async fn forward_lease(
-    host: Arc<AgentHost>,
+    host: Arc<NodeAgentContext>,
     resource_id: String,
     server: ServerHandle,
     mut fenced: watch::Receiver<bool>,
@@ -52,7 +52,7 @@ pub(crate) async fn forward_lease(
     }
 }
 
-fn is_primary(host: &AgentHost, resource_id: &str) -> bool {
+fn is_primary(host: &NodeAgentContext, resource_id: &str) -> bool {
     let leads_here = |instance: &Instance| {
         instance.resource_id == resource_id
             && instance.topology.primary.as_ref() == Some(&host.config.node)

@@ -7,7 +7,7 @@ use quorate_archive::{Archive, ObjectName};
 use quorate_backup::{LogPieceHeader, LogPieceReader};
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, MemberPaths};
-use quorate_mysql::{ArchivedBinlog, BinlogFile};
+use quorate_mysql::{ArchivedBinlogFile, ArchivedPrimaryBinlog};
 use quorate_rds::model::LogToReplay;
 use tokio::task::spawn_blocking;
 
@@ -29,7 +29,7 @@ pub(crate) enum RestoreLogFolder<'a> {
 #[derive(Default)]
 pub(crate) struct DownloadedLog {
     /// The binlog files, grouped by the primary that wrote them.
-    pub(crate) legs: Vec<ArchivedBinlog>,
+    pub(crate) legs: Vec<ArchivedPrimaryBinlog>,
     /// Whether the log fetched so far has a transaction later than the restore's target time.
     pub(crate) goes_beyond: bool,
     /// The last log file written to disk, and its length so far in bytes.
@@ -89,7 +89,7 @@ impl DownloadedLog {
         to: Option<UnixMillis>,
     ) -> Result<(), SnapshotError> {
         if self.legs.is_empty() || piece.header.left_at.is_some() {
-            self.legs.push(ArchivedBinlog {
+            self.legs.push(ArchivedPrimaryBinlog {
                 files: Vec::new(),
                 is_later: self.goes_beyond,
                 archived_at: None,
@@ -119,7 +119,7 @@ impl DownloadedLog {
             let path = folder.join(&slice.file);
             self.end = Some((path.clone(), slice.at + slice.bytes));
             if leg.files.last().is_none_or(|last| last.path != path) {
-                leg.files.push(BinlogFile {
+                leg.files.push(ArchivedBinlogFile {
                     path,
                     early_bytes: 0,
                 });

@@ -11,19 +11,19 @@ use quorate_engines::{EngineError, MemberPaths};
 use quorate_rds::model::Instance;
 use quorate_region::transport::RpcRouter;
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::trial_restore::run_trials;
 
-impl AgentHost {
+impl NodeAgentContext {
     /// Registers the RPC handlers for this node's members.
     pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         crate::cancel_requests::route(self, router);
         crate::cutover::route(self, router);
         crate::mysql::route(self, router);
-        crate::logs::route(self, router);
+        crate::engine_log_files::route(self, router);
         crate::peer_reports::route(self, router);
-        crate::log_check::route(self, router);
+        crate::log_end_comparison::route(self, router);
         crate::copy_inspection::route(self, router);
         crate::retired_copy_snapshot::route(self, router);
         crate::scrub::route(self, router);
@@ -61,7 +61,7 @@ impl AgentHost {
 }
 
 /// Runs a reconcile loop for each of this node's members until `stop`, then stops their engines cleanly.
-pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
+pub async fn run_agent(host: Arc<NodeAgentContext>, stop: CancellationToken) {
     if let Err(e) = host.account.make_private_dir(&host.config.folder) {
         tracing::error!(error = %e, "the folder for copies cannot be created");
     }
@@ -75,7 +75,7 @@ pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     };
     tokio::select! {
         () = drive_all(host.catalog.view(), host.lease.polling(), key_of::<Instance>(""), &stop, here, member) => {}
-        () = crate::logs::keep(&host) => {}
+        () = crate::engine_log_files::keep(&host) => {}
         () = run_trials(&host) => {}
         () = crate::hang_detection::watch_engines(&host) => {}
         () = crate::cutover::run(&host) => {}
@@ -83,7 +83,10 @@ pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     }
 }
 
-pub(crate) fn member(host: &Arc<AgentHost>, resource_id: &str) -> Result<LocalMember, EngineError> {
+pub(crate) fn member(
+    host: &Arc<NodeAgentContext>,
+    resource_id: &str,
+) -> Result<LocalMember, EngineError> {
     let paths = MemberPaths::new(&host.copy_folder(resource_id), &host.account)?;
     Ok(LocalMember::new(host.clone(), resource_id, paths))
 }

@@ -12,21 +12,21 @@
 //! - An upgrade that is interrupted before that restarts from the check. One interrupted after it is finished at the next poll.
 
 use quorate_base::UnixMillis;
-use quorate_control::{ReconcileOutcome, StoredRecord};
+use quorate_control::{MemberReconcileOutcome, StoredRecord};
 use quorate_engines::{EngineError, MemberMarker, MemberPaths, MemberRole, StopMode};
 use quorate_rds::decide::member::MemberStepInputs;
+use quorate_rds::desired_parameters::DesiredParameters;
 use quorate_rds::model::{
-    DesiredState, EngineState, EventCategory, Instance, MajorUpgrade, ParameterGroup, Snapshot,
-    SnapshotStatus, TopologyRole, UpgradeStage,
+    DesiredInstanceState, EventCategory, Instance, MajorUpgrade, MajorUpgradeStage, ParameterGroup,
+    ReportedMemberEngineState, Snapshot, SnapshotStatus, TopologyRole,
 };
-use quorate_rds::parameters::DesiredParameters;
 
 use crate::assignment::MemberAssignment;
-use crate::engine::ServerHandle;
+use crate::engine_traits::ServerHandle;
+use crate::major_upgrade_task::{LocalUpgradePhase, MajorUpgradeTask};
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 use crate::scrub::is_intact;
-use crate::upgrade_task::{MajorUpgradeTask, UpgradePhase};
 
 impl LocalMember {
     /// Runs one supervision round of an upgrade while the old version serves. Returns true if the server was stopped for the
@@ -57,7 +57,7 @@ impl LocalMember {
             };
         };
         match upgrading.poll().await {
-            Ok(UpgradePhase::Checking) => return Ok(false),
+            Ok(LocalUpgradePhase::Checking) => return Ok(false),
             Ok(_) => {}
             Err(e) => {
                 self.give_up_upgrade(assignment, &e.reason()).await?;
@@ -65,19 +65,19 @@ impl LocalMember {
             }
         }
         match wanted.stage {
-            UpgradeStage::Checking => {
+            MajorUpgradeStage::Checking => {
                 let message = "The pre-check finished for the DB engine version upgrade.";
                 let event = Some((message, EventCategory::Maintenance));
                 assignment
                     .change(&self.host, event, |instance| {
                         if let Some(upgrade) = &mut instance.upgrade {
-                            upgrade.stage = UpgradeStage::Checked;
+                            upgrade.stage = MajorUpgradeStage::Checked;
                         }
                     })
                     .await?;
                 Ok(false)
             }
-            UpgradeStage::Changing if !self.is_snapshot_running()? => {
+            MajorUpgradeStage::Changing if !self.is_snapshot_running()? => {
                 self.begin_offline_upgrade(assignment).await?;
                 Ok(true)
             }
@@ -168,27 +168,27 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         if assignment.upgraded_source(TopologyRole::Primary).is_some() {
             self.report_building(assignment).await?;
             return self.upgrade_replica(assignment).await;
         }
         self.report_state(
-            EngineState::Building,
+            ReportedMemberEngineState::Building,
             facts,
             Some("upgrading the data to another major version"),
         );
         let wanted = assignment.instance().upgrade.as_ref();
         let Some(upgrading) = self.upgrading.as_mut().filter(|_| wanted.is_some()) else {
             self.upgrading = None;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         };
         match upgrading.poll().await {
-            Ok(UpgradePhase::Whole) => {}
-            Ok(_) => return Ok(ReconcileOutcome::Waiting),
+            Ok(LocalUpgradePhase::Whole) => {}
+            Ok(_) => return Ok(MemberReconcileOutcome::Waiting),
             Err(e) => {
                 self.give_up_upgrade(assignment, &e.reason()).await?;
-                return Ok(ReconcileOutcome::Done);
+                return Ok(MemberReconcileOutcome::Done);
             }
         }
         let place = upgrading.place.clone();
@@ -196,7 +196,7 @@ impl LocalMember {
         self.declare_upgraded(assignment, &place, began).await?;
         // Reread the record, which may have changed meanwhile, and swap in the upgraded data if it is committed.
         self.settle_upgrade().await?;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
     /// Commits a major upgrade in the catalog. Does nothing if the topology has changed since, so that it no longer matches the
@@ -235,7 +235,7 @@ impl LocalMember {
                 let fits = next.epoch == topology.epoch
                     && next.primary.as_ref() == Some(&node)
                     && next.members.get(&node).map(|member| member.incarnation) == incarnation
-                    && instance.desired == DesiredState::Running;
+                    && instance.desired == DesiredInstanceState::Running;
                 let Some(upgrade) = instance.upgrade.take_if(|_| fits) else {
                     return;
                 };

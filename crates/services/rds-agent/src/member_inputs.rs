@@ -1,20 +1,20 @@
 //! Collects the inputs for deciding a member's next step: the catalog's desired state, the data on disk, and the running engine.
 
 use quorate_base::Epoch;
-use quorate_engines::{EngineError, MaintenanceRequest, MemberMarker, MemberRole};
+use quorate_engines::{DataRepairRequest, EngineError, MemberMarker, MemberRole};
 use quorate_rds::decide::member::{
-    LogLineage, MemberStepInputs, ObservedDataState, ObservedEngineState,
+    FollowedPrimaryId, MemberStepInputs, ObservedDataState, ObservedEngineState,
 };
-use quorate_rds::model::{Instance, MemberState, TopologyRole};
+use quorate_rds::model::{CopyLifecycleState, Instance, TopologyRole};
 
 use crate::assignment::MemberAssignment;
-use crate::engine::engine_of;
+use crate::engine_traits::engine_of;
+use crate::major_upgrade_task::MajorUpgradeTask;
 use crate::member_state::LocalMember;
-use crate::upgrade_task::MajorUpgradeTask;
 
 /// The lineage of the log that an instance's primary writes: the instance's resource id and its current epoch.
-pub(crate) fn lineage(instance: &Instance) -> LogLineage {
-    LogLineage {
+pub(crate) fn lineage(instance: &Instance) -> FollowedPrimaryId {
+    FollowedPrimaryId {
         resource_id: instance.resource_id.clone(),
         epoch: instance.topology.epoch,
     }
@@ -35,9 +35,8 @@ impl LocalMember {
         let is_replica = role == TopologyRole::Primary && instance.source.is_some();
         let upstream = assignment.upstream(role).filter(|_| !leads);
         // A read replica has no place in sync to give up, so only its own node knows that it is to be rebuilt.
-        let is_rebuilt = is_replica
-            && upstream.is_some()
-            && self.paths.is_asked_for(MaintenanceRequest::Rebuild);
+        let is_rebuilt =
+            is_replica && upstream.is_some() && self.paths.is_asked_for(DataRepairRequest::Rebuild);
         Ok(Some(MemberStepInputs {
             desired: instance.desired,
             leads,
@@ -46,7 +45,7 @@ impl LocalMember {
             ever_served: topology.serving.is_some(),
             primary_down: topology.primary_down,
             in_sync: topology.in_sync,
-            failed: topology.members[&self.host.config.node].state == MemberState::Failed,
+            failed: topology.members[&self.host.config.node].state == CopyLifecycleState::Failed,
             behind: topology.is_behind(&self.host.config.node),
             resumes: topology.resumes,
             upstream,
@@ -83,7 +82,7 @@ impl LocalMember {
         if member.is_none_or(|member| marker.incarnation != member.incarnation.to_string()) {
             return Ok(ObservedDataState::Outdated);
         }
-        let lineage = LogLineage {
+        let lineage = FollowedPrimaryId {
             resource_id: marker.resource,
             epoch: marker.epoch,
         };
@@ -97,7 +96,7 @@ impl LocalMember {
     pub(crate) fn mark(
         &self,
         assignment: &MemberAssignment,
-        lineage: &LogLineage,
+        lineage: &FollowedPrimaryId,
         role: MemberRole,
     ) -> Result<(), EngineError> {
         let members = &assignment.instance().topology.members;

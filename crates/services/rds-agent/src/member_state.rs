@@ -4,37 +4,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_control::{HeavyWorkTicket, key_of};
-use quorate_engines::{EngineError, ExitKind, MaintenanceRequest, MemberMarker, MemberPaths};
+use quorate_engines::{DataRepairRequest, EngineError, EngineExitKind, MemberMarker, MemberPaths};
 use quorate_folders::EncryptedFolder;
-use quorate_mysql::{DivergenceRisk, SourceSettings};
-use quorate_postgres::{SlotRecorder, SlotRetention};
-use quorate_rds::decide::apply_backlog::ApplyBacklog;
+use quorate_mysql::{DivergenceRisk, FollowerSourceSettings};
+use quorate_postgres::{SlotRecorder, StandbyWalRetention};
+use quorate_rds::decide::apply_backlog::ApplyBacklogTracker;
 use quorate_rds::decide::member::MemberStep;
 use quorate_rds::decide::replication_stream::ReplicationStreamMonitor;
 use quorate_rds::model::{
-    EngineState, Instance, MemberReport, StorageUsageReport, TakeoverReadiness,
+    Instance, MemberReport, ReportedMemberEngineState, StorageUsageReport, TakeoverReadiness,
 };
 use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
-use crate::archiver::LogArchiverTask;
 use crate::certificates::MemberCertificates;
-use crate::dependencies::AgentHost;
-use crate::engine::ServerHandle;
-use crate::engine_start::FailedStarts;
+use crate::dependencies::NodeAgentContext;
+use crate::engine_start::EngineStartBackoff;
+use crate::engine_traits::ServerHandle;
 use crate::lease_fencing::forward_lease;
+use crate::log_archiver::LogArchiverTask;
+use crate::major_upgrade_task::MajorUpgradeTask;
 use crate::mysql::BinlogMirrorTasks;
 use crate::planner_statistics::AnalyzeTask;
-use crate::postgres::{BackgroundBaseBackup, RecopyBackoff};
+use crate::postgres::{RecopyBackoff, ReplacementBaseBackup};
+use crate::reference_checksums::ReferenceChecksumTask;
 use crate::snapshot::SnapshotTask;
 use crate::step_failures::RepeatedStepFailure;
 use crate::storage_usage::StorageUsageMonitor;
 use crate::sync_replication::SyncStandbyTracker;
-use crate::table_checksums::ChecksumTask;
-use crate::temp_file_quota::TempFileQuota;
-use crate::upgrade_task::MajorUpgradeTask;
-use crate::version_selection::RunningVersion;
+use crate::temp_file_quota::TempFileQuotaEnforcer;
+use crate::version_selection::RecordedVersionCorrection;
 
 /// The running database server of a node's copy of a DB instance (a member).
 pub(crate) struct RunningEngine {
@@ -43,7 +43,7 @@ pub(crate) struct RunningEngine {
     pub(crate) leads: bool,
     /// A digest of the parameters that the engine was last given.
     pub(crate) digest: String,
-    pub(crate) version: RunningVersion,
+    pub(crate) version: RecordedVersionCorrection,
     /// The instance class that the engine was started with.
     pub(crate) class: String,
     /// The audit plugin settings that the engine was last given; none until they are first applied.
@@ -51,14 +51,14 @@ pub(crate) struct RunningEngine {
     /// Whether the engine was made read-only for clients, because its storage is full.
     pub(crate) reads_only: bool,
     /// The replication source that a MariaDB server was last pointed at.
-    pub(crate) follows: Option<SourceSettings>,
+    pub(crate) follows: Option<FollowerSourceSettings>,
     /// The replication hazards that were reported in events since the engine started.
     pub(crate) caveats: BTreeSet<DivergenceRisk>,
     pub(crate) archiving: Option<LogArchiverTask>,
-    pub(crate) summing: Option<ChecksumTask>,
+    pub(crate) summing: Option<ReferenceChecksumTask>,
     /// Saves a PostgreSQL primary's logical replication slots for a failover. The next field retains their WAL on a standby.
     pub(crate) slot_recorder: SlotRecorder,
-    pub(crate) slot_retention: SlotRetention,
+    pub(crate) slot_retention: StandbyWalRetention,
     /// Whether the engine may run only while the node holds its lease.
     fenced: watch::Sender<bool>,
     forwarder: AbortHandle,
@@ -71,7 +71,7 @@ impl RunningEngine {
         server: ServerHandle,
         leads: bool,
         digest: String,
-        version: RunningVersion,
+        version: RecordedVersionCorrection,
         class: &str,
         fenced: bool,
         member: &LocalMember,
@@ -98,7 +98,7 @@ impl RunningEngine {
             archiving: None,
             summing: None,
             slot_recorder: SlotRecorder::default(),
-            slot_retention: SlotRetention::default(),
+            slot_retention: StandbyWalRetention::default(),
             fenced: sender,
             forwarder: forwarder.abort_handle(),
         }
@@ -119,7 +119,7 @@ impl Drop for RunningEngine {
 
 /// One node's copy of a DB instance, with the state that its reconcile loop keeps between polls.
 pub(crate) struct LocalMember {
-    pub(crate) host: Arc<AgentHost>,
+    pub(crate) host: Arc<NodeAgentContext>,
     pub(crate) resource_id: String,
     pub(crate) paths: MemberPaths,
     pub(crate) encrypted_folder: EncryptedFolder,
@@ -132,7 +132,7 @@ pub(crate) struct LocalMember {
     /// Whether the last start failed for lack of disk space.
     pub(crate) storage_full: bool,
     pub(crate) data: StorageUsageMonitor,
-    quota: Option<TempFileQuota>,
+    quota: Option<TempFileQuotaEnforcer>,
     /// The tasks that record the flushed position and scrub the data, while the engine runs.
     checks: JoinSet<()>,
     /// The folder's marker, as it was last read while the engine ran.
@@ -140,10 +140,10 @@ pub(crate) struct LocalMember {
     pub(crate) sync: SyncStandbyTracker,
     /// Tracks whether a standby or replica has a replication stream.
     pub(crate) stream: ReplicationStreamMonitor,
-    pub(crate) backlog: ApplyBacklog,
+    pub(crate) backlog: ApplyBacklogTracker,
     pub(crate) mirroring: BinlogMirrorTasks,
     /// A fresh copy of the upstream's data, being made to replace this member's.
-    pub(crate) fresh: Option<BackgroundBaseBackup>,
+    pub(crate) fresh: Option<ReplacementBaseBackup>,
     /// The relay to a replica's source in another region.
     pub(crate) relay: Option<quorate_rds::cross_region::CrossRegionRelay>,
     /// A snapshot that is being taken.
@@ -156,7 +156,7 @@ pub(crate) struct LocalMember {
     pub(crate) tries: RecopyBackoff,
     /// Whether the event about this member's lost data has been emitted.
     pub(crate) is_loss_reported: bool,
-    pub(crate) starts: FailedStarts,
+    pub(crate) starts: EngineStartBackoff,
     pub(crate) setback: Option<RepeatedStepFailure>,
     pub(crate) last_step: Option<MemberStep>,
     /// The member's permit from the node's queue that limits concurrent heavy work, held while a heavy reconcile step is due.
@@ -177,9 +177,13 @@ pub(crate) struct LocalMember {
 }
 
 impl LocalMember {
-    pub(crate) fn new(host: Arc<AgentHost>, resource_id: &str, paths: MemberPaths) -> LocalMember {
+    pub(crate) fn new(
+        host: Arc<NodeAgentContext>,
+        resource_id: &str,
+        paths: MemberPaths,
+    ) -> LocalMember {
         let report = MemberReport {
-            engine: EngineState::Down,
+            engine: ReportedMemberEngineState::Down,
             epoch: quorate_base::Epoch::default(),
             streaming: false,
             lag_bytes: None,
@@ -210,7 +214,7 @@ impl LocalMember {
             known_marker: None,
             sync: SyncStandbyTracker::default(),
             stream: ReplicationStreamMonitor::default(),
-            backlog: ApplyBacklog::default(),
+            backlog: ApplyBacklogTracker::default(),
             mirroring: BinlogMirrorTasks::default(),
             fresh: None,
             relay: None,
@@ -220,7 +224,7 @@ impl LocalMember {
             grown: Arc::default(),
             tries: RecopyBackoff::default(),
             is_loss_reported: false,
-            starts: FailedStarts::default(),
+            starts: EngineStartBackoff::default(),
             setback: None,
             last_step: None,
             turn: None,
@@ -245,15 +249,18 @@ impl LocalMember {
         };
         tracing::warn!(resource = %self.resource_id, ?exit, "an engine has ended");
         self.restarts_as = Some("its database engine had ended");
-        self.crashed = matches!(exit, ExitKind::Crashed { .. } | ExitKind::NoSpace(_));
-        self.storage_full |= matches!(exit, ExitKind::NoSpace(_));
+        self.crashed = matches!(
+            exit,
+            EngineExitKind::Crashed { .. } | EngineExitKind::NoSpace(_)
+        );
+        self.storage_full |= matches!(exit, EngineExitKind::NoSpace(_));
         let follows = self.engine.as_ref().is_some_and(|engine| !engine.leads);
         // InnoDB ends itself when it reads a bad page.
         let request = match self.starts.keeps_crashing(&exit) && follows {
-            true => MaintenanceRequest::Rebuild,
-            false => MaintenanceRequest::Scrub,
+            true => DataRepairRequest::Rebuild,
+            false => DataRepairRequest::Scrub,
         };
-        if matches!(exit, ExitKind::Crashed { .. })
+        if matches!(exit, EngineExitKind::Crashed { .. })
             && let Err(error) = self.paths.ask_for(request, &self.host.account)
         {
             tracing::warn!(%error, "a copy whose engine has crashed waits for its routine scrub");
@@ -268,7 +275,7 @@ impl LocalMember {
             .insert(self.resource_id.clone(), engine.server.clone());
         let server = engine.server.clone();
         let space = self.data.temporary_space.subscribe();
-        self.quota = Some(TempFileQuota::start(
+        self.quota = Some(TempFileQuotaEnforcer::start(
             &self.host,
             &self.resource_id,
             server,

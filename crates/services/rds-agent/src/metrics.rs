@@ -8,14 +8,15 @@ use tokio::task::JoinSet;
 
 use quorate_control::{CatalogError, StoredRecord};
 use quorate_engines::{
-    EngineError, EngineResourceUsage, HostUsage, IoTime, LogUsage, ServerActivityStats, SqlServer,
+    DiskIoCounters, EngineError, EngineResourceUsage, HostCapacity, ServerActivityStats, SqlServer,
+    TransactionLogUsage,
 };
 use quorate_metrics::MetricSubject;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, TopologyRole, cluster_named};
 use quorate_rds::offerings::{InstanceClass, find_class};
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::disk_reserve::disk_of;
 use crate::temp_file_quota::local_storage;
 
@@ -36,7 +37,7 @@ pub fn metric_subjects(instance: &str, cluster: Option<(&str, bool)>) -> Vec<Met
 }
 
 /// The metric dimensions and instance class of an engine that users see as a DB instance.
-struct MetricDimensions {
+struct InstanceMetricLabels {
     subjects: Vec<MetricSubject>,
     class: InstanceClass,
     cpus: f64,
@@ -44,7 +45,7 @@ struct MetricDimensions {
 }
 
 /// Reports the engines' metrics until the future is dropped. Each engine has its own task, so that a hung engine delays no other.
-pub async fn report_metrics(host: Arc<AgentHost>) {
+pub async fn report_metrics(host: Arc<NodeAgentContext>) {
     let mut watched: BTreeMap<(String, Instant), JoinSet<()>> = BTreeMap::new();
     loop {
         let servers = host.servers().clone();
@@ -62,8 +63,12 @@ pub async fn report_metrics(host: Arc<AgentHost>) {
 }
 
 /// Reports one engine's metrics. The reference is weak, because an engine ends when its owner lets go of it.
-async fn watch(host: Arc<AgentHost>, resource_id: String, server: std::sync::Weak<dyn SqlServer>) {
-    let mut last = PreviousCounters::default();
+async fn watch(
+    host: Arc<NodeAgentContext>,
+    resource_id: String,
+    server: std::sync::Weak<dyn SqlServer>,
+) {
+    let mut last = PreviousMetricCounters::default();
     loop {
         let (at_s, rest) = host.recorder.period();
         tokio::time::sleep(rest).await;
@@ -74,7 +79,7 @@ async fn watch(host: Arc<AgentHost>, resource_id: String, server: std::sync::Wea
                 }
             }
             (Err(error), _) => tracing::warn!(%error, "an engine's metrics have no name"),
-            _ => last = PreviousCounters::default(),
+            _ => last = PreviousMetricCounters::default(),
         }
     }
 }
@@ -82,9 +87,9 @@ async fn watch(host: Arc<AgentHost>, resource_id: String, server: std::sync::Wea
 /// Looks up the DB instance under which an engine's CloudWatch metrics are reported. None for a Multi-AZ standby, which users do
 /// not see.
 fn dimensions_of(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     resource_id: &str,
-) -> Result<Option<MetricDimensions>, CatalogError> {
+) -> Result<Option<InstanceMetricLabels>, CatalogError> {
     let view = host.catalog.view();
     let node = &host.config.node;
     let of_instance = |StoredRecord { id, record, .. }: StoredRecord<Instance>| {
@@ -97,7 +102,7 @@ fn dimensions_of(
             None => leads.then(|| metric_subjects(&id, None))?,
         };
         let class = find_class(&record.settings.class)?;
-        Some(MetricDimensions {
+        Some(InstanceMetricLabels {
             subjects,
             cpus: class.vcpus.into(),
             class,
@@ -113,7 +118,7 @@ fn dimensions_of(
         let cpus = record
             .scaling_of(member)
             .map_or(class.vcpus.into(), |scaling| scaling.max.cpus());
-        Some(MetricDimensions {
+        Some(InstanceMetricLabels {
             subjects: metric_subjects(name, Some((&id, record.is_writer(name)))),
             class,
             cpus,
@@ -137,23 +142,23 @@ fn dimensions_of(
 
 /// The previous readings of one database engine's cumulative counters, from which its metrics' rates are computed.
 #[derive(Default)]
-struct PreviousCounters {
+struct PreviousMetricCounters {
     usage: Option<(Instant, EngineResourceUsage)>,
     activity: Option<(Instant, ServerActivityStats)>,
-    log: Option<(Instant, LogUsage)>,
+    log: Option<(Instant, TransactionLogUsage)>,
 }
 
-impl PreviousCounters {
+impl PreviousMetricCounters {
     async fn measure(
         &mut self,
-        host: &AgentHost,
-        named: &MetricDimensions,
+        host: &NodeAgentContext,
+        named: &InstanceMetricLabels,
         server: &dyn SqlServer,
         at_s: u64,
     ) -> Result<(), EngineError> {
         let sample = |figures: &[_]| host.recorder.sample(&named.subjects, at_s, figures);
         let usage = server.process().usage().await?;
-        let machine = HostUsage::read().map_err(EngineError::io("measure the host"))?;
+        let machine = HostCapacity::read().map_err(EngineError::io("measure the host"))?;
         let started = server.process().started();
         let (since, before) = self
             .usage
@@ -214,7 +219,10 @@ impl PreviousCounters {
         Ok(())
     }
 
-    fn log_figures(&mut self, now: LogUsage) -> [(&'static str, &'static str, Option<f64>); 5] {
+    fn log_figures(
+        &mut self,
+        now: TransactionLogUsage,
+    ) -> [(&'static str, &'static str, Option<f64>); 5] {
         let rate = self
             .log
             .replace((Instant::now(), now))
@@ -246,7 +254,7 @@ fn rates(
     let hits = rise(|it| Some(it.hits));
     let reads = rise(|it| Some(it.reads));
     let writes = rise(|it| it.writes);
-    let latency = |time: fn(ServerActivityStats) -> Option<IoTime>| {
+    let latency = |time: fn(ServerActivityStats) -> Option<DiskIoCounters>| {
         let (now, before) = time(now).zip(time(before))?;
         Some((now.seconds - before.seconds) / (now.operations - before.operations).max(1.0))
             .filter(|each| *each >= 0.0)

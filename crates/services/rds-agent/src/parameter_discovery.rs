@@ -3,18 +3,19 @@
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, MaybeConflict, StoredRecord, Txn, key_of};
+use quorate_control::{CatalogError, ConflictAwareError, StoredRecord, Txn, key_of};
 use quorate_engines::smoke_test::SmokeTestEnvironment;
-use quorate_engines::{SettingContext, SettingInfo, SettingType};
+use quorate_engines::{EngineParameterInfo, EngineParameterType, ParameterApplyTime};
 use quorate_mysql::REPLICATION_USER;
 use quorate_rds::model::{
-    EngineParameters, EngineVersion, ParameterContext, ParameterListRequest, ParameterSpec,
+    InstalledEngineVersion, ParameterApplyContext, ParameterDiscoveryRequest, ParameterSpec,
+    SupportedEngineParameters,
 };
 use quorate_region::EngineCertificateIssuer;
 
 use crate::certificates::pem;
-use crate::dependencies::AgentHost;
-use crate::engine::engine_of;
+use crate::dependencies::NodeAgentContext;
+use crate::engine_traits::engine_of;
 
 /// After this long, another node takes over a request to describe an engine's parameters: the first may be gone.
 const TAKEN_FOR_MS: u64 = 45_000;
@@ -23,11 +24,11 @@ const RETRY: Duration = Duration::from_secs(1);
 const DESCRIPTION_CHARS_MAX: usize = 240;
 
 /// Keeps serving the API's requests to describe the parameters of this host's engines.
-pub(crate) async fn answer_inquiries(host: &AgentHost) {
+pub(crate) async fn answer_inquiries(host: &NodeAgentContext) {
     let mut wakeup = host
         .catalog
         .view()
-        .watch(&[key_of::<ParameterListRequest>("")]);
+        .watch(&[key_of::<ParameterDiscoveryRequest>("")]);
     loop {
         wakeup.mark_unchanged();
         match answer_one(host).await {
@@ -44,14 +45,15 @@ pub(crate) async fn answer_inquiries(host: &AgentHost) {
     }
 }
 
-async fn answer_one(host: &AgentHost) -> Result<(), CatalogError> {
+async fn answer_one(host: &NodeAgentContext) -> Result<(), CatalogError> {
     let now = UnixMillis::now();
-    let is_for_this_node = |StoredRecord { record, .. }: &StoredRecord<ParameterListRequest>| {
-        let is_free = record
-            .taken_at
-            .is_none_or(|at| at.0.abs_diff(now.0) > TAKEN_FOR_MS);
-        is_free && record.failure.is_none() && host.installs().versions().contains(&record.of)
-    };
+    let is_for_this_node =
+        |StoredRecord { record, .. }: &StoredRecord<ParameterDiscoveryRequest>| {
+            let is_free = record
+                .taken_at
+                .is_none_or(|at| at.0.abs_diff(now.0) > TAKEN_FOR_MS);
+            is_free && record.failure.is_none() && host.installs().versions().contains(&record.of)
+        };
     let Some(stored) = host
         .catalog
         .view()
@@ -61,7 +63,7 @@ async fn answer_one(host: &AgentHost) -> Result<(), CatalogError> {
     else {
         return Ok(());
     };
-    let mut inquiry = ParameterListRequest {
+    let mut inquiry = ParameterDiscoveryRequest {
         taken_at: Some(now),
         ..stored.record.clone()
     };
@@ -71,8 +73,8 @@ async fn answer_one(host: &AgentHost) -> Result<(), CatalogError> {
     let txn = match describe(host, &inquiry.of).await {
         Ok(settings) => {
             let parameters = settings.into_iter().map(spec).collect();
-            let txn = Txn::new().put(&stored.id, &EngineParameters { parameters });
-            txn.discard::<ParameterListRequest>(&stored.id)
+            let txn = Txn::new().put(&stored.id, &SupportedEngineParameters { parameters });
+            txn.discard::<ParameterDiscoveryRequest>(&stored.id)
         }
         Err(why) => {
             inquiry.failure = Some(format!("On node {}, {why}", host.config.node));
@@ -82,7 +84,10 @@ async fn answer_one(host: &AgentHost) -> Result<(), CatalogError> {
     host.catalog.commit(txn).await.map(drop)
 }
 
-async fn describe(host: &AgentHost, of: &EngineVersion) -> Result<Vec<SettingInfo>, String> {
+async fn describe(
+    host: &NodeAgentContext,
+    of: &InstalledEngineVersion,
+) -> Result<Vec<EngineParameterInfo>, String> {
     let issued = |certificate: Result<_, _>| {
         certificate
             .map(pem)
@@ -101,21 +106,21 @@ async fn describe(host: &AgentHost, of: &EngineVersion) -> Result<Vec<SettingInf
         .await
 }
 
-fn spec(setting: SettingInfo) -> ParameterSpec {
+fn spec(setting: EngineParameterInfo) -> ParameterSpec {
     ParameterSpec {
         name: setting.name,
         context: match setting.context {
-            SettingContext::Fixed => ParameterContext::Internal,
-            SettingContext::Start => ParameterContext::Start,
-            SettingContext::Reload => ParameterContext::Reload,
+            ParameterApplyTime::Fixed => ParameterApplyContext::Internal,
+            ParameterApplyTime::Start => ParameterApplyContext::Start,
+            ParameterApplyTime::Reload => ParameterApplyContext::Reload,
         },
         data_type: String::from(match setting.kind {
-            SettingType::Bool => "bool",
-            SettingType::Enum => "enum",
-            SettingType::Set => "words",
-            SettingType::Integer => "integer",
-            SettingType::Real => "real",
-            SettingType::String => "string",
+            EngineParameterType::Bool => "bool",
+            EngineParameterType::Enum => "enum",
+            EngineParameterType::Set => "words",
+            EngineParameterType::Integer => "integer",
+            EngineParameterType::Real => "real",
+            EngineParameterType::String => "string",
         }),
         range: setting.range,
         allowed: setting.words,

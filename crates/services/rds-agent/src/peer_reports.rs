@@ -6,22 +6,22 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 use quorate_base::NodeId;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 
 const METHOD: &str = "rds.report";
 
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let lease = host.lease.clone();
-    router.on(METHOD, move |_: RpcPeer, key: String| {
+    router.on(METHOD, move |_: AuthenticatedRpcCaller, key: String| {
         let report = lease.observed().get(&key).map(|report| report.to_vec());
         std::future::ready(report.ok_or_else(|| String::from("it has no such report")))
     });
 }
 
-impl AgentHost {
+impl NodeAgentContext {
     /// Fetches the status report that `node` keeps under `key`.
     ///
     /// # Errors

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use quorate_engines::EngineError;
 use quorate_rds::model::Instance;
 
-use crate::engine::ServerHandle;
+use crate::engine_traits::ServerHandle;
 
 /// How long the old primary of a planned failover may keep streaming the log that it has written.
 const SENDING: Duration = Duration::from_millis(50);

@@ -1,17 +1,17 @@
 //! Supervision of a primary.
 
 use quorate_base::UnixMillis;
-use quorate_control::ReconcileOutcome;
-use quorate_engines::{SettingsApplyStatus, SqlServer};
+use quorate_control::MemberReconcileOutcome;
+use quorate_engines::{ParameterApplyResult, SqlServer};
+use quorate_rds::desired_parameters::replica_warnings;
 use quorate_rds::model::{
-    EngineState, EventCategory, Instance, InstanceOperation, InstanceStatus, MemberReport,
-    MemberState, ParameterApplyState, TakeoverReadiness,
+    CopyLifecycleState, EngineParameterStatus, EventCategory, Instance, InstanceStatus,
+    MemberReport, QueuedInstanceOperation, ReportedMemberEngineState, TakeoverReadiness,
 };
-use quorate_rds::parameters::replica_warnings;
 use quorate_rds::proxies::PlannedInterruption;
 
 use crate::assignment::MemberAssignment;
-use crate::engine::ServerHandle;
+use crate::engine_traits::ServerHandle;
 use crate::member_inputs::lineage;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
@@ -22,28 +22,28 @@ impl LocalMember {
     pub(crate) async fn supervise_primary(
         &mut self,
         assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let Some(server) = self.engine.as_ref().map(|engine| engine.server.clone()) else {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         };
         self.note_address(assignment, server.address().await)
             .await?;
         let instance = assignment.instance();
         if !instance.topology.is_serving() || self.rebooting {
             self.begin_to_serve(assignment, &server).await?;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
-        if instance.order == Some(InstanceOperation::Reboot) {
+        if instance.order == Some(QueuedInstanceOperation::Reboot) {
             if !PlannedInterruption::reboot(instance)
                 .request(&self.host.catalog)
                 .await?
             {
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             self.restart(instance.order.as_ref()).await?;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
-        self.set_state(assignment, MemberState::Running, None)
+        self.set_state(assignment, CopyLifecycleState::Running, None)
             .await?;
         if let Some(why) = self.restarts_as {
             self.serve_again(assignment, &server, why).await?;
@@ -54,24 +54,24 @@ impl LocalMember {
             let polling = self.host.lease.polling();
             if polling.is_crowded() && polling.is_alert(|_| true) {
                 self.report_as_primary(assignment);
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             self.become_followable(assignment, &server).await?;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if self.keep_version(assignment).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         self.keep_snapshots(assignment).await?;
         if self.keep_upgrade(assignment, server.clone()).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         server.reconcile_primary(self, assignment).await
     }
 
     pub(crate) fn report_as_primary(&mut self, assignment: &MemberAssignment) {
         self.send_report(MemberReport {
-            engine: EngineState::Leading,
+            engine: ReportedMemberEngineState::Leading,
             epoch: assignment.instance().topology.epoch,
             streaming: false,
             lag_bytes: None,
@@ -134,7 +134,7 @@ impl LocalMember {
                     instance.credentials_applied = Some(fingerprint.clone());
                 }
                 instance.restore = None;
-                if rebooted && instance.order == Some(InstanceOperation::Reboot) {
+                if rebooted && instance.order == Some(QueuedInstanceOperation::Reboot) {
                     instance.order = None;
                 }
                 instance.parameters_applied = instance.parameters_applied.restarted(&digest);
@@ -213,9 +213,9 @@ impl LocalMember {
         &self,
         assignment: &MemberAssignment,
         digest: String,
-        taken: SettingsApplyStatus,
+        taken: ParameterApplyResult,
     ) -> Result<bool, ReconcileError> {
-        let applied = ParameterApplyState::of(
+        let applied = EngineParameterStatus::of(
             digest,
             taken,
             assignment.group.as_ref(),

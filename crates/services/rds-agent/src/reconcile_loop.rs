@@ -4,19 +4,22 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{
-    CatalogError, DrivenMember, HeavyWorkKind, HeavyWorkTicket, QUEUED, ReconcileOutcome, Txn,
+    CatalogError, HeavyWorkKind, HeavyWorkTicket, MemberReconcileOutcome, QUEUED,
+    ReconcilableMember, Txn,
 };
 use quorate_engines::{EngineError, StopMode};
 use quorate_folders::EncryptionError;
-use quorate_rds::decide::lifecycle::may_forget_copies;
 use quorate_rds::decide::member::{MemberStep, MemberStepInputs, ObservedDataState, decide_member};
+use quorate_rds::decide::status_transitions::may_forget_copies;
 use quorate_rds::events::instance_event;
-use quorate_rds::model::{EngineState, EventCategory, InstanceStatus, MemberReport, reported_name};
+use quorate_rds::model::{
+    EventCategory, InstanceStatus, MemberReport, ReportedMemberEngineState, reported_name,
+};
 
 use crate::assignment::MemberAssignment;
-use crate::data_disposal::FRESH_COPY;
+use crate::disposal_reasons::FRESH_COPY;
+use crate::major_upgrade_task::MajorUpgradeTask;
 use crate::member_state::LocalMember;
-use crate::upgrade_task::MajorUpgradeTask;
 
 /// How long engines have to shut down cleanly when the node stops.
 const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -64,10 +67,10 @@ impl From<EncryptionError> for ReconcileError {
     }
 }
 
-impl DrivenMember for LocalMember {
+impl ReconcilableMember for LocalMember {
     type Error = ReconcileError;
 
-    async fn poll(&mut self) -> Result<ReconcileOutcome, ReconcileError> {
+    async fn poll(&mut self) -> Result<MemberReconcileOutcome, ReconcileError> {
         // Take the member's permit for heavy work, so that an early return from this reconcile pass releases it.
         let mut turn = self.turn.take();
         self.encrypted_folder.unlock().await?;
@@ -95,7 +98,7 @@ impl DrivenMember for LocalMember {
         let Some(facts) = self.facts(&assignment)? else {
             if !may_forget_copies(assignment.instance()) {
                 self.kill_engine().await;
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             return self.leave_when_gone().await;
         };
@@ -109,14 +112,14 @@ impl DrivenMember for LocalMember {
         let stops_reader = matches!(step, MemberStep::Realign(_))
             && assignment.instance().topology.second.as_ref() == Some(&self.host.config.node);
         if stops_reader && self.awaits_proxies(&assignment).await? {
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         let work = permit_kind(&step, &facts).filter(|_| !self.starts.is_backing_off(&assignment));
         let is_admitted = self.host.turns.admits(&mut turn, work);
         self.turn = turn;
         if !is_admitted {
-            self.report_state(EngineState::Building, &facts, Some(QUEUED));
-            return Ok(ReconcileOutcome::Waiting);
+            self.report_state(ReportedMemberEngineState::Building, &facts, Some(QUEUED));
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         // Log a reconcile step only when it differs from the previous one.
         let is_news = self.last_step.as_ref() != Some(&step);
@@ -133,7 +136,7 @@ impl DrivenMember for LocalMember {
             self.release_proxies(&assignment).await?;
         }
         match progress {
-            ReconcileOutcome::Steady => Ok(self.pace(&assignment, &facts)),
+            MemberReconcileOutcome::Steady => Ok(self.pace(&assignment, &facts)),
             progress => Ok(progress),
         }
     }
@@ -187,7 +190,11 @@ impl DrivenMember for LocalMember {
 
 impl LocalMember {
     /// Chooses the polling pace of a member that is in its desired state.
-    fn pace(&self, assignment: &MemberAssignment, facts: &MemberStepInputs) -> ReconcileOutcome {
+    fn pace(
+        &self,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> MemberReconcileOutcome {
         let instance = assignment.instance();
         let is_alert = self
             .host
@@ -195,7 +202,7 @@ impl LocalMember {
             .polling()
             .is_alert(|node| instance.topology.members.contains_key(node));
         if is_alert && self.sync.waits_for.is_some() {
-            return ReconcileOutcome::Waiting;
+            return MemberReconcileOutcome::Waiting;
         }
         let is_protected =
             !assignment.wants_standby() || (facts.in_sync && (!facts.leads || self.sync.is_well));
@@ -213,9 +220,9 @@ impl LocalMember {
             && !facts.is_replica
             && self.data.has_ample_space()
         {
-            ReconcileOutcome::Idle
+            MemberReconcileOutcome::Idle
         } else {
-            ReconcileOutcome::Steady
+            MemberReconcileOutcome::Steady
         }
     }
 
@@ -271,7 +278,7 @@ fn report_trouble(member: &mut LocalMember, e: &ReconcileError) {
     let engine = if member.engine.is_some() {
         member.report.engine
     } else {
-        EngineState::Down
+        ReportedMemberEngineState::Down
     };
     let report = MemberReport {
         engine,

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_disposal::DisposalReason;
-use quorate_engines::{EngineError, MaintenanceRequest, MemberRole, StopMode};
+use quorate_engines::{DataRepairRequest, EngineError, MemberRole, StopMode};
 use quorate_postgres::UpstreamSettings;
-use quorate_rds::decide::lifecycle::may_forget_copies;
 use quorate_rds::decide::member::{
     MemberStep, MemberStepInputs, ObservedDataState, UpstreamPrimary,
 };
+use quorate_rds::decide::status_transitions::may_forget_copies;
 use quorate_rds::model::{
-    DesiredState, EngineState, EventCategory, Instance, InstanceOperation, MemberReport,
-    MemberState, TakeoverReadiness,
+    CopyLifecycleState, DesiredInstanceState, EventCategory, Instance, MemberReport,
+    QueuedInstanceOperation, ReportedMemberEngineState, TakeoverReadiness,
 };
 
 use crate::assignment::MemberAssignment;
@@ -33,27 +33,27 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         step: MemberStep,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         if self.pause_follower(assignment, facts, &step).await? {
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         let is_kept = matches!(
             facts.copy,
             ObservedDataState::Led(_) | ObservedDataState::Followed(_)
         );
-        let follows = facts.upstream.is_some() && facts.desired == DesiredState::Running;
+        let follows = facts.upstream.is_some() && facts.desired == DesiredInstanceState::Running;
         if follows
             && is_kept
             && !facts.behind
-            && self.paths.is_asked_for(MaintenanceRequest::Rebuild)
+            && self.paths.is_asked_for(DataRepairRequest::Rebuild)
         {
             return self
                 .begin_rebuild(assignment)
                 .await
-                .map(|()| ReconcileOutcome::Done);
+                .map(|()| MemberReconcileOutcome::Done);
         }
         if self.recovers_short(assignment, facts, &step).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         let engine = assignment.engine();
         match step {
@@ -83,7 +83,7 @@ impl LocalMember {
             MemberStep::StartLeader | MemberStep::StartFollower(_)
                 if self.starts.is_backing_off(assignment) =>
             {
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             MemberStep::StartLeader => self.start_primary(assignment, facts).await?,
             MemberStep::StartFollower(upstream) => {
@@ -99,31 +99,31 @@ impl LocalMember {
             MemberStep::Supervise => return self.supervise_follower(assignment, facts).await,
             MemberStep::Wait(why) => {
                 self.note_stopped(assignment, facts).await?;
-                self.report_state(EngineState::Down, facts, Some(why));
-                return Ok(ReconcileOutcome::Waiting);
+                self.report_state(ReportedMemberEngineState::Down, facts, Some(why));
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             MemberStep::Lost(_) if !facts.failed && !self.is_newest(assignment).await? => {}
             MemberStep::Lost(why) => {
-                self.report_state(EngineState::Down, facts, Some(why));
+                self.report_state(ReportedMemberEngineState::Down, facts, Some(why));
                 self.set_state(
                     assignment,
-                    MemberState::Failed,
+                    CopyLifecycleState::Failed,
                     Some((why, EventCategory::Failure)),
                 )
                 .await?;
                 if facts.in_sync {
                     self.report_down(assignment, facts).await?;
                 }
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             MemberStep::Resume => self.mark(assignment, &facts.own, MemberRole::Primary)?,
             MemberStep::Rebuild => drop(self.begin_incarnation(assignment).await?),
             MemberStep::Found => {
-                self.set_state(assignment, MemberState::Building, None)
+                self.set_state(assignment, CopyLifecycleState::Building, None)
                     .await?
             }
         }
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
     /// Whether a quorum read confirms this topology. On a node that has just started, the data on disk may be newer than its
@@ -135,21 +135,23 @@ impl LocalMember {
     }
 
     /// Removes this member's data once a quorum read confirms that no instance's record lists the member.
-    pub(crate) async fn leave_when_gone(&mut self) -> Result<ReconcileOutcome, ReconcileError> {
+    pub(crate) async fn leave_when_gone(
+        &mut self,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let instances = self.host.catalog.list::<Instance>().await?;
         let node = &self.host.config.node;
         let wanted = instances.iter().any(|i| {
             i.record.resource_id == self.resource_id && i.record.topology.members.contains_key(node)
         });
         if wanted {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         self.kill_engine().await;
         let mut instances = instances.iter().map(|stored| &stored.record);
         let instance = instances.find(|i| i.resource_id == self.resource_id);
         if instance.is_some_and(|instance| !may_forget_copies(instance)) {
             // Keep this former member's data until the standby that replaces it is fully built.
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         tracing::info!(resource = %self.resource_id, "this copy is no longer needed: it is retired");
         self.fresh = None;
@@ -159,7 +161,7 @@ impl LocalMember {
         self.host
             .lease
             .observe(&MemberReport::key(&self.resource_id), None);
-        Ok(ReconcileOutcome::Gone)
+        Ok(MemberReconcileOutcome::Gone)
     }
 
     async fn stop_engine(
@@ -171,14 +173,14 @@ impl LocalMember {
             send_rest(assignment.instance(), &engine.server).await?;
         }
         // A replaced primary is stopped at once; one that is stopped on request shuts down cleanly.
-        let mode = if facts.desired == DesiredState::Running {
+        let mode = if facts.desired == DesiredInstanceState::Running {
             StopMode::Immediate
         } else {
             self.await_log_archived().await?;
             StopMode::Fast
         };
         self.end_engine(mode).await;
-        if facts.desired == DesiredState::Stopped {
+        if facts.desired == DesiredInstanceState::Stopped {
             self.record_last_checkpoint().await;
         }
         self.note_stopped(assignment, facts).await
@@ -189,8 +191,8 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
     ) -> Result<(), ReconcileError> {
-        if facts.desired == DesiredState::Stopped && self.engine.is_none() {
-            self.set_state(assignment, MemberState::Stopped, None)
+        if facts.desired == DesiredInstanceState::Stopped && self.engine.is_none() {
+            self.set_state(assignment, CopyLifecycleState::Stopped, None)
                 .await?;
         }
         Ok(())
@@ -218,7 +220,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         self.fresh = None;
         if self
             .backup()?
@@ -227,9 +229,9 @@ impl LocalMember {
             self.await_log_archived().await?;
         }
         self.kill_engine().await;
-        if facts.desired != DesiredState::Deleted {
+        if facts.desired != DesiredInstanceState::Deleted {
             self.paths.remove_data(&self.replaced_at_creation())?;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         self.paths.remove_all(&DisposalReason::UserAsked)?;
         let deleted = self.host.retired().delete_all_of(&self.owner());
@@ -243,7 +245,7 @@ impl LocalMember {
         self.host
             .lease
             .observe(&MemberReport::key(&self.resource_id), None);
-        Ok(ReconcileOutcome::Gone)
+        Ok(MemberReconcileOutcome::Gone)
     }
 
     async fn initialize(
@@ -251,8 +253,8 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
     ) -> Result<(), ReconcileError> {
-        self.report_state(EngineState::Building, facts, None);
-        self.set_state(assignment, MemberState::Building, None)
+        self.report_state(ReportedMemberEngineState::Building, facts, None);
+        self.set_state(assignment, CopyLifecycleState::Building, None)
             .await?;
         self.prepare_folder()?;
         self.paths.remove_data(&self.replaced_at_creation())?;
@@ -275,7 +277,12 @@ impl LocalMember {
             .members
             .get(&self.host.config.node);
         if !self.is_loss_reported
-            && own.is_some_and(|it| matches!(it.state, MemberState::Running | MemberState::Failed))
+            && own.is_some_and(|it| {
+                matches!(
+                    it.state,
+                    CopyLifecycleState::Running | CopyLifecycleState::Failed
+                )
+            })
         {
             assignment
                 .write(
@@ -303,11 +310,11 @@ impl LocalMember {
         assignment: &MemberAssignment,
     ) -> Result<(), ReconcileError> {
         self.send_report(MemberReport {
-            engine: EngineState::Building,
+            engine: ReportedMemberEngineState::Building,
             streaming: false,
             ..self.report.clone()
         });
-        self.set_state(assignment, MemberState::Building, None)
+        self.set_state(assignment, CopyLifecycleState::Building, None)
             .await
     }
 
@@ -341,7 +348,7 @@ impl LocalMember {
         }
         // After the catalog write above, an interrupted upgrade can no longer commit.
         self.paths.discard_upgrade()?;
-        self.report_state(EngineState::Starting, facts, None);
+        self.report_state(ReportedMemberEngineState::Starting, facts, None);
         let waits_for = StandbyIncarnation::of(topology).filter(|_| topology.in_sync);
         let fenced = waits_for.is_some();
         let name = waits_for.as_ref().map(|standby| standby.name.clone());
@@ -376,7 +383,7 @@ impl LocalMember {
         };
         self.start_engine(assignment, Some(upstream), None, false)
             .await?;
-        let state = MemberState::Running;
+        let state = CopyLifecycleState::Running;
         self.set_state(assignment, state, None).await
     }
 
@@ -442,7 +449,7 @@ impl LocalMember {
     pub(crate) async fn set_state(
         &self,
         assignment: &MemberAssignment,
-        state: MemberState,
+        state: CopyLifecycleState,
         event: Option<(&str, EventCategory)>,
     ) -> Result<(), ReconcileError> {
         let node = self.host.config.node.clone();
@@ -464,7 +471,7 @@ impl LocalMember {
 
     pub(crate) fn report_state(
         &mut self,
-        engine: EngineState,
+        engine: ReportedMemberEngineState,
         facts: &MemberStepInputs,
         detail: Option<&str>,
     ) {
@@ -484,7 +491,7 @@ impl LocalMember {
     /// Restarts the engine in its current role, on request.
     pub(crate) async fn restart(
         &mut self,
-        order: Option<&InstanceOperation>,
+        order: Option<&QueuedInstanceOperation>,
     ) -> Result<(), ReconcileError> {
         tracing::info!(resource = %self.resource_id, ?order, "restart");
         self.end_engine(StopMode::Fast).await;

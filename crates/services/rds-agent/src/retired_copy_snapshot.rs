@@ -9,10 +9,10 @@ use quorate_engines::EngineError;
 use quorate_rds::model::{InstanceSettings, Snapshot, SnapshotStatus, resource_id};
 use quorate_rds::offerings::{EngineProgram, major_of};
 use quorate_rds::snapshot_packs::SnapshotPacker;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
 use crate::snapshot_attempt::{SnapshotAttempt, SnapshotFormat};
@@ -20,11 +20,11 @@ use crate::snapshot_attempt::{SnapshotAttempt, SnapshotFormat};
 /// The RPC method. It takes an instance's resource id, the time at which the copy was retired, and the snapshot's id in the catalog.
 pub const RETIRED_SNAPSHOT_METHOD: &str = "rds.retired-snapshot";
 
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let host = host.clone();
     router.on(
         RETIRED_SNAPSHOT_METHOD,
-        move |_: RpcPeer, (id, at, name): (String, UnixMillis, String)| {
+        move |_: AuthenticatedRpcCaller, (id, at, name): (String, UnixMillis, String)| {
             let host = host.clone();
             // It goes on without its caller: half of a snapshot would stay in the archive for good.
             let task = tokio::spawn(async move { take(&host, &id, at, &name).await });
@@ -42,7 +42,7 @@ fn refusal(why: impl std::fmt::Display) -> ReconcileError {
 }
 
 async fn take(
-    host: &Arc<AgentHost>,
+    host: &Arc<NodeAgentContext>,
     id: &str,
     at: UnixMillis,
     name: &str,
@@ -103,7 +103,7 @@ async fn take(
 
 /// The instance's settings, with the version of the copy: that may be from before an upgrade.
 fn settings_of(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     assignment: &MemberAssignment,
     copy: &RetiredCopy,
 ) -> Result<InstanceSettings, ReconcileError> {

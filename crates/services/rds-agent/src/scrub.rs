@@ -13,15 +13,15 @@ use tokio::time::{Instant, sleep};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{HeavyWorkKind, next_tick};
 use quorate_engines::{
-    EngineError, MaintenanceRequest, MemberRole, blocking, durable_files, millis,
+    DataRepairRequest, EngineError, MemberRole, blocking, durable_files, millis,
 };
-use quorate_integrity::{BadPage, ExtentCheckDepth, PageFault, ScrubReport, Scrubber};
+use quorate_integrity::{BadPage, ExtentCheckDepth, PageDamageKind, PageScrubPass, ScrubReport};
 use quorate_rds::model::{EventCategory, TopologyRole, reported_name};
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
 use crate::assignment::MemberAssignment;
-use crate::copy_inspection::{COPY_METHOD, DataCopyCommand, DataCopyState};
-use crate::dependencies::AgentHost;
+use crate::copy_inspection::{COPY_METHOD, CopyInspectionCommand, InstanceCopyInspection};
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
@@ -45,7 +45,7 @@ const RETRY_FACTOR: u32 = 20;
 
 /// The last scrub of a member's present data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ScrubRecord {
+pub struct LastCopyScrub {
     /// When it began.
     pub began_at: UnixMillis,
     /// Its extent and its findings.
@@ -53,26 +53,35 @@ pub struct ScrubRecord {
 }
 
 /// Registers the RPCs with which another copy asks whether this node's copy is intact.
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let (host, other) = (host.clone(), host.clone());
-    router.on(LENGTHS_METHOD, move |_: RpcPeer, id: String| {
-        let host = other.clone();
-        async move {
-            let verified = async { super::main_loop::member(&host, &id)?.known_damage().await };
-            verified.await.map_err(|error| error.to_string())
-        }
-    });
-    router.on(VERIFY_METHOD, move |_: RpcPeer, id: String| {
-        let host = host.clone();
-        async move {
-            is_intact(&host, &id)
-                .await
-                .map_err(|error| error.to_string())
-        }
-    });
+    router.on(
+        LENGTHS_METHOD,
+        move |_: AuthenticatedRpcCaller, id: String| {
+            let host = other.clone();
+            async move {
+                let verified = async { super::main_loop::member(&host, &id)?.known_damage().await };
+                verified.await.map_err(|error| error.to_string())
+            }
+        },
+    );
+    router.on(
+        VERIFY_METHOD,
+        move |_: AuthenticatedRpcCaller, id: String| {
+            let host = host.clone();
+            async move {
+                is_intact(&host, &id)
+                    .await
+                    .map_err(|error| error.to_string())
+            }
+        },
+    );
 }
 
-pub(crate) async fn is_intact(host: &Arc<AgentHost>, id: &str) -> Result<bool, ReconcileError> {
+pub(crate) async fn is_intact(
+    host: &Arc<NodeAgentContext>,
+    id: &str,
+) -> Result<bool, ReconcileError> {
     let member = super::main_loop::member(host, id)?;
     let is_damaged = member
         .last_scrub()
@@ -85,7 +94,7 @@ pub(crate) async fn is_intact(host: &Arc<AgentHost>, id: &str) -> Result<bool, R
         // Its own scrub records and reports that.
         member
             .paths
-            .ask_for(MaintenanceRequest::Scrub, &host.account)?;
+            .ask_for(DataRepairRequest::Scrub, &host.account)?;
     }
     Ok(is_intact)
 }
@@ -104,16 +113,16 @@ pub(crate) fn points_to_damage(error: &impl std::fmt::Display) -> bool {
 }
 
 /// A node's warning about a damaged copy, which ends with its engine.
-struct DamageWarning<'a>(&'a LocalMember);
+struct DamagedCopyWarning<'a>(&'a LocalMember);
 
-impl DamageWarning<'_> {
+impl DamagedCopyWarning<'_> {
     fn set(&self, sentence: Option<String>) {
         let subject = format!("damage of {}", self.0.resource_id);
         self.0.host.lease.warn(&subject, sentence);
     }
 }
 
-impl Drop for DamageWarning<'_> {
+impl Drop for DamagedCopyWarning<'_> {
     fn drop(&mut self) {
         self.set(None);
     }
@@ -122,7 +131,7 @@ impl Drop for DamageWarning<'_> {
 impl LocalMember {
     /// Scrubs the data whenever that is due or asked for, until the future is dropped.
     pub(crate) async fn keep_scrubbing(&self) {
-        let (started, warning) = (Instant::now(), DamageWarning(self));
+        let (started, warning) = (Instant::now(), DamagedCopyWarning(self));
         let (mut last, mut retry_at) = (self.last_scrub(), Instant::now());
         loop {
             let round = async {
@@ -154,19 +163,19 @@ impl LocalMember {
 
     /// Drops the operator's order to rebuild an intact copy that has become the primary since.
     fn keep_if_promoted(&self) -> Result<(), ReconcileError> {
-        if self.paths.is_asked_for(MaintenanceRequest::Rebuild)
+        if self.paths.is_asked_for(DataRepairRequest::Rebuild)
             && self
                 .marker()?
                 .is_some_and(|it| it.role == MemberRole::Primary)
         {
-            self.paths.withdraw(MaintenanceRequest::Rebuild)?;
+            self.paths.withdraw(DataRepairRequest::Rebuild)?;
         }
         Ok(())
     }
 
     async fn scrub_if_due(
         &self,
-        last: &mut Option<ScrubRecord>,
+        last: &mut Option<LastCopyScrub>,
         started: Instant,
     ) -> Result<(), ReconcileError> {
         let (every, began_at) = (self.host.config.scrub_every, UnixMillis::now());
@@ -175,7 +184,7 @@ impl LocalMember {
             && last
                 .as_ref()
                 .is_none_or(|last| began_at.millis_since(last.began_at) >= millis(every));
-        let report = if self.paths.is_asked_for(MaintenanceRequest::Scrub) {
+        let report = if self.paths.is_asked_for(DataRepairRequest::Scrub) {
             self.scrub(None, URGENT_BYTES_PER_S).await?
         } else if is_due {
             let turn = self.host.turns.join(HeavyWorkKind::Trial);
@@ -196,31 +205,31 @@ impl LocalMember {
                 .emit_event(&self.host, &message, EventCategory::Failure)
                 .await?;
         }
-        self.record_scrub(last.insert(ScrubRecord { began_at, report }))?;
-        Ok(self.paths.withdraw(MaintenanceRequest::Scrub)?)
+        self.record_scrub(last.insert(LastCopyScrub { began_at, report }))?;
+        Ok(self.paths.withdraw(DataRepairRequest::Scrub)?)
     }
 
     /// Asks for a rebuild if the files are still damaged, and the other copy is intact. Returns a warning while they are damaged.
     async fn replace_if_damaged(
         &self,
-        last: &mut ScrubRecord,
+        last: &mut LastCopyScrub,
     ) -> Result<Option<String>, ReconcileError> {
         let files = Vec::from_iter(last.report.bad.iter().map(|bad| bad.file.clone()));
         last.report.bad = self.scrub(Some(files), URGENT_BYTES_PER_S).await?.bad;
         let Some(bad) = last.report.bad.first() else {
-            self.paths.withdraw(MaintenanceRequest::Rebuild)?;
+            self.paths.withdraw(DataRepairRequest::Rebuild)?;
             return Ok(self.record_scrub(last).map(|()| None)?);
         };
         let assignment = self.assignment()?;
         let is_replaceable = match self.other_copy(&assignment) {
-            Some(_) if self.paths.is_asked_for(MaintenanceRequest::Rebuild) => true,
+            Some(_) if self.paths.is_asked_for(DataRepairRequest::Rebuild) => true,
             Some((node, id)) => self.is_intact_on(&node, &id).await,
             // A source in another region cannot be asked. The data stays until its fresh copy is complete.
             None => assignment.instance().source.is_some(),
         };
         let remedy = if is_replaceable {
             self.paths
-                .ask_for(MaintenanceRequest::Rebuild, &self.host.account)?;
+                .ask_for(DataRepairRequest::Rebuild, &self.host.account)?;
             "It is rebuilt"
         } else {
             "No other copy is known to be intact: restore to a point in time"
@@ -255,7 +264,7 @@ impl LocalMember {
             .await;
         if lost.is_some() {
             self.paths
-                .ask_for(MaintenanceRequest::Scrub, &self.host.account)?;
+                .ask_for(DataRepairRequest::Scrub, &self.host.account)?;
         }
         Ok(lost)
     }
@@ -284,7 +293,7 @@ impl LocalMember {
             .call::<_, Option<BadPage>>(&node, LENGTHS_METHOD, &id, LENGTHS_TIMEOUT)
             .await
         {
-            Ok(Some(bad)) if bad.fault == PageFault::Checksum => {
+            Ok(Some(bad)) if bad.fault == PageDamageKind::Checksum => {
                 Err(EngineError::io(format!("copy the data from {node}"))(
                     std::io::Error::other(bad.to_string()),
                 ))
@@ -326,7 +335,7 @@ impl LocalMember {
         let (data, named, wanted) = (self.paths.data(), only.clone(), Arc::new(()));
         let (is_wanted, account) = (Arc::downgrade(&wanted), self.host.account.clone());
         let report = blocking(move || {
-            let scrubber = Scrubber {
+            let scrubber = PageScrubPass {
                 format,
                 data: &data,
                 bytes_per_s,
@@ -369,13 +378,13 @@ impl LocalMember {
             self.ask_for_scrub(node.clone(), self.resource_id.clone());
         }
         self.paths
-            .ask_for(MaintenanceRequest::Scrub, &self.host.account)
+            .ask_for(DataRepairRequest::Scrub, &self.host.account)
     }
 
     /// Waits a while for a scrub that was asked for. It may mend what a backup has failed on, and a backup has few attempts.
     pub(crate) async fn let_scrub_mend(&self) {
         let until = Instant::now() + MENDS_WITHIN;
-        while self.paths.is_asked_for(MaintenanceRequest::Scrub) && Instant::now() < until {
+        while self.paths.is_asked_for(DataRepairRequest::Scrub) && Instant::now() < until {
             sleep(POLL_EVERY / 10).await;
         }
     }
@@ -392,9 +401,10 @@ impl LocalMember {
 
     /// Has a node scrub its copy of an instance, and does not wait for that.
     fn ask_for_scrub(&self, node: NodeId, id: String) {
-        let (host, question) = (self.host.clone(), (id, DataCopyCommand::Scrub));
+        let (host, question) = (self.host.clone(), (id, CopyInspectionCommand::Scrub));
         tokio::spawn(async move {
-            let answer = host.call::<_, DataCopyState>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
+            let answer =
+                host.call::<_, InstanceCopyInspection>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
             if let Err(error) = answer.await {
                 tracing::warn!(%error, "a copy that may be damaged waits for its routine scrub");
             }
@@ -419,11 +429,11 @@ impl LocalMember {
     }
 
     /// The record of the last scrub. One that cannot be read only makes the next one due.
-    pub(crate) fn last_scrub(&self) -> Option<ScrubRecord> {
+    pub(crate) fn last_scrub(&self) -> Option<LastCopyScrub> {
         serde_json::from_slice(&std::fs::read(self.paths.last_scrub()).ok()?).ok()
     }
 
-    fn record_scrub(&self, record: &ScrubRecord) -> Result<(), EngineError> {
+    fn record_scrub(&self, record: &LastCopyScrub) -> Result<(), EngineError> {
         let text = serde_json::to_vec(record).map_err(io::Error::from);
         text.and_then(|text| {
             durable_files::write_atomically(

@@ -9,11 +9,11 @@ use quorate_backup::{LogChain, LogPieceError, open_chain};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, HeavyWorkKind, NodeRecord, StoredRecord, Txn, retry};
 use quorate_engines::EngineError;
-use quorate_integrity::PageFault;
+use quorate_integrity::PageDamageKind;
 use quorate_rds::events::{instance_snapshot_event, with_backup_event};
 use quorate_rds::model::{
-    EventCategory, HostEngineList, InstanceBackup, Snapshot, SnapshotObject, SnapshotStatus,
-    resource_id,
+    EventCategory, HostEngineList, InstanceContinuousBackup, Snapshot, SnapshotObject,
+    SnapshotStatus, resource_id,
 };
 use quorate_rds::snapshot_packs::SnapshotPackError;
 
@@ -21,7 +21,9 @@ use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 use crate::scrub::is_intact;
-use crate::snapshot_attempt::{SnapshotAttempt, SnapshotFormat, SnapshotOptions, UploadedSnapshot};
+use crate::snapshot_attempt::{
+    SnapshotAttempt, SnapshotAttemptInputs, SnapshotFormat, UploadedSnapshot,
+};
 
 /// The number of failed attempts after which a DB snapshot counts as failed.
 const FAILURES_MAX: u32 = 3;
@@ -154,12 +156,12 @@ impl LocalMember {
         };
         // Read the continuous backup's log position before the copy begins: earlier log is not needed.
         let backup = self.host.catalog.view().read(&self.resource_id);
-        let backup: Option<StoredRecord<InstanceBackup>> =
+        let backup: Option<StoredRecord<InstanceContinuousBackup>> =
             backup.map_err(SnapshotError::Catalog)?;
         let backup = backup.map(|backup| backup.record).unwrap_or_default();
         let backup = backup.since_upgrade(assignment.instance().topology.upgraded);
         let log_from = open_chain(&backup.chains).map(LogChain::end);
-        let wanted = SnapshotOptions {
+        let wanted = SnapshotAttemptInputs {
             snapshot,
             place: &image,
             streams,
@@ -205,7 +207,7 @@ impl LocalMember {
             .known_damage()
             .await
             .map_err(not_set_up)?
-            .filter(|bad| bad.fault != PageFault::Unopenable)
+            .filter(|bad| bad.fault != PageDamageKind::Unopenable)
         {
             return Err(SnapshotError::Damaged(bad.to_string()));
         }

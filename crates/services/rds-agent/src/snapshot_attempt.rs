@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use quorate_archive::Archive;
 use quorate_base::UnixMillis;
 use quorate_engines::{MemberPaths, data_tarball};
-use quorate_mysql::CopyStallReason;
-use quorate_rds::model::{ArchivedLogPosition, LogOffset, Snapshot, SnapshotObject};
+use quorate_mysql::CopyBlockingReason;
+use quorate_rds::model::{ArchivedLogOffset, ArchivedLogPosition, Snapshot, SnapshotObject};
 use quorate_rds::snapshot_packs;
 use quorate_rds::snapshot_packs::SnapshotPacker;
 use tokio::task::spawn_blocking;
@@ -19,7 +19,7 @@ pub(crate) const PACKED: &str = "data.tar.gz";
 
 /// An engine's method of copying its data for one snapshot attempt.
 #[async_trait]
-pub(crate) trait SnapshotDataSource: Send {
+pub(crate) trait SnapshotCopyMethod: Send {
     /// Copies the database's data into the archive, as one snapshot attempt.
     async fn take(
         self: Box<Self>,
@@ -28,7 +28,7 @@ pub(crate) trait SnapshotDataSource: Send {
 }
 
 /// The parameters of a snapshot attempt, as passed to the engine.
-pub(crate) struct SnapshotOptions<'a> {
+pub(crate) struct SnapshotAttemptInputs<'a> {
     pub(crate) snapshot: &'a Snapshot,
     /// The snapshot attempt's working folder.
     pub(crate) place: &'a MemberPaths,
@@ -58,14 +58,14 @@ pub(crate) struct SnapshotAttempt {
     pub(crate) format: SnapshotFormat,
     /// Whether packs are read before they are shared. A trial restore does that for automated snapshots.
     pub(crate) verifies_shared: bool,
-    pub(crate) log_from: Option<LogOffset>,
+    pub(crate) log_from: Option<ArchivedLogOffset>,
 }
 
 /// A snapshot that is in the archive.
 pub(crate) struct UploadedSnapshot {
     pub(crate) object: SnapshotObject,
     /// Why clients had to wait for the snapshot, if the wait was long.
-    pub(crate) wait: Option<CopyStallReason>,
+    pub(crate) wait: Option<CopyBlockingReason>,
 }
 
 impl SnapshotAttempt {

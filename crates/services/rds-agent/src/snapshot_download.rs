@@ -6,11 +6,11 @@ use tokio::task::spawn_blocking;
 
 use quorate_archive::{Archive, ObjectName};
 use quorate_engines::{EngineError, MemberPaths, data_tarball};
-use quorate_rds::model::{InstanceRestore, Snapshot, SnapshotObject};
+use quorate_rds::model::{InstanceRestoreSource, Snapshot, SnapshotObject};
 use quorate_rds::snapshot_packs;
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
@@ -21,7 +21,7 @@ impl LocalMember {
     pub(crate) async fn restore_data_folder(
         &self,
         assignment: &MemberAssignment,
-        restore: &InstanceRestore,
+        restore: &InstanceRestoreSource,
     ) -> Result<(), ReconcileError> {
         let place = self.fetch(assignment, restore).await?;
         let engine = assignment.engine();
@@ -53,7 +53,7 @@ impl LocalMember {
     pub(crate) async fn fetch(
         &self,
         assignment: &MemberAssignment,
-        restore: &InstanceRestore,
+        restore: &InstanceRestoreSource,
     ) -> Result<MemberPaths, ReconcileError> {
         self.make_space_for_copy()?;
         let place = self.paths.prepare_image(&self.host.account)?;
@@ -69,7 +69,7 @@ impl LocalMember {
     }
 }
 
-impl AgentHost {
+impl NodeAgentContext {
     /// Restores a snapshot's files into an empty data folder. `prepare` runs if the snapshot still needs the backup tool's prepare
     /// phase.
     ///
@@ -77,7 +77,7 @@ impl AgentHost {
     /// If the archive cannot be read, or the folder cannot be written.
     pub async fn fetch_snapshot(
         &self,
-        restore: &InstanceRestore,
+        restore: &InstanceRestoreSource,
         place: &MemberPaths,
         prepare: impl Future<Output = Result<(), ReconcileError>>,
     ) -> Result<(), ReconcileError> {

@@ -4,7 +4,7 @@
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, StoredRecord, Txn};
 use quorate_rds::events::instance_event;
-use quorate_rds::model::{EventCategory, InstanceBackup, SuspectLog};
+use quorate_rds::model::{EventCategory, InstanceContinuousBackup, SuspectLogFinding};
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
@@ -37,8 +37,8 @@ impl LocalMember {
             return Ok(());
         }
         let now = UnixMillis::now();
-        let record = InstanceBackup {
-            suspect: Some(SuspectLog {
+        let record = InstanceContinuousBackup {
+            suspect: Some(SuspectLogFinding {
                 since: now,
                 standby: assignment.instance().copy_name(&self.host.config.node),
             }),
@@ -68,7 +68,9 @@ impl LocalMember {
     }
 
     /// The record of the instance's continuous backup.
-    pub(crate) fn backup(&self) -> Result<Option<StoredRecord<InstanceBackup>>, CatalogError> {
+    pub(crate) fn backup(
+        &self,
+    ) -> Result<Option<StoredRecord<InstanceContinuousBackup>>, CatalogError> {
         self.host.catalog.view().read(&self.resource_id)
     }
 }

@@ -9,7 +9,7 @@ use quorate_engines::EngineError;
 use quorate_rds::decide::sync_replication::{
     SyncReplicationInputs, SyncReplicationStep, decide_sync,
 };
-use quorate_rds::model::{InstanceOperation, InstanceTopology};
+use quorate_rds::model::{InstanceTopology, QueuedInstanceOperation};
 
 use crate::assignment::MemberAssignment;
 use crate::engine_config::application_name;
@@ -111,7 +111,7 @@ impl LocalMember {
             declared: self.sync.declared,
             waits: self.sync.waits_for.is_some(),
             wanted: assignment.wants_standby()
-                && assignment.instance().order != Some(InstanceOperation::RenewStandby)
+                && assignment.instance().order != Some(QueuedInstanceOperation::RenewStandby)
                 && topology
                     .standby()
                     .is_some_and(|(node, _)| !topology.is_behind(node)),
@@ -211,7 +211,7 @@ impl LocalMember {
                 "The standby is in sync",
                 quorate_rds::model::EventCategory::Recovery,
             )
-        } else if assignment.instance().order == Some(InstanceOperation::RenewStandby) {
+        } else if assignment.instance().order == Some(QueuedInstanceOperation::RenewStandby) {
             (
                 "The standby restarts with the new class or version: the primary continues without it",
                 quorate_rds::model::EventCategory::Maintenance,

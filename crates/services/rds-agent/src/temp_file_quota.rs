@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn};
-use quorate_engines::{EngineError, SqlServer, TemporaryFiles};
+use quorate_engines::{EngineError, SqlServer, TemporaryFileUsage};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::decide::storage::StorageAllocation;
 use quorate_rds::decide::temp_file_quota::TempFileSpace;
@@ -20,7 +20,7 @@ use quorate_rds::model::{Event, EventCategory};
 use quorate_rds::offerings::InstanceClass;
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::disk_reserve::disk_of;
 use crate::storage_usage::time_to_fill;
 
@@ -34,7 +34,10 @@ const EVENTS_APART: Duration = Duration::from_secs(60);
 const LOCAL_GIB_MIN: u32 = 20;
 
 /// The storage quota for an Aurora instance's temporary files: twice its class's memory, and at least `LOCAL_GIB_MIN`.
-pub(crate) fn local_storage(host: &AgentHost, class: Option<&InstanceClass>) -> StorageAllocation {
+pub(crate) fn local_storage(
+    host: &NodeAgentContext,
+    class: Option<&InstanceClass>,
+) -> StorageAllocation {
     let memory_gib = class.map_or(0, |class| class.memory_bytes >> 30);
     StorageAllocation {
         gib: u32::try_from(2 * memory_gib)
@@ -46,30 +49,30 @@ pub(crate) fn local_storage(host: &AgentHost, class: Option<&InstanceClass>) -> 
 
 /// Enforces one server's quota of temporary files, until dropped.
 #[derive(Debug)]
-pub struct TempFileQuota {
+pub struct TempFileQuotaEnforcer {
     _tasks: JoinSet<()>,
 }
 
-impl TempFileQuota {
+impl TempFileQuotaEnforcer {
     /// Starts enforcing the quota of temporary files for an Aurora member. The quota follows from its class, as it has no
     /// `AllocatedStorage`.
     #[must_use]
     pub fn of_class(
-        host: &Arc<AgentHost>,
+        host: &Arc<NodeAgentContext>,
         resource_id: &str,
         server: Arc<dyn SqlServer>,
         class: Option<&InstanceClass>,
-    ) -> TempFileQuota {
+    ) -> TempFileQuotaEnforcer {
         let (_, space) = watch::channel(TempFileSpace::beside(local_storage(host, class), 0));
-        TempFileQuota::start(host, resource_id, server, space)
+        TempFileQuotaEnforcer::start(host, resource_id, server, space)
     }
 
     pub(crate) fn start(
-        host: &Arc<AgentHost>,
+        host: &Arc<NodeAgentContext>,
         resource_id: &str,
         server: Arc<dyn SqlServer>,
         space: watch::Receiver<TempFileSpace>,
-    ) -> TempFileQuota {
+    ) -> TempFileQuotaEnforcer {
         let watch = TempFileMonitor {
             host: host.clone(),
             resource_id: resource_id.to_owned(),
@@ -81,16 +84,16 @@ impl TempFileQuota {
         };
         let mut tasks = JoinSet::new();
         tasks.spawn(watch.run());
-        TempFileQuota { _tasks: tasks }
+        TempFileQuotaEnforcer { _tasks: tasks }
     }
 }
 
 struct TempFileMonitor {
-    host: Arc<AgentHost>,
+    host: Arc<NodeAgentContext>,
     resource_id: String,
     server: Arc<dyn SqlServer>,
     space: watch::Receiver<TempFileSpace>,
-    before: Option<TemporaryFiles>,
+    before: Option<TemporaryFileUsage>,
     reported_at: Option<Instant>,
     /// The tasks that write events, so that a slow catalog does not delay quota enforcement.
     event_writes: JoinSet<()>,
@@ -171,7 +174,7 @@ impl TempFileMonitor {
 
 /// Writes an event of the server's DB instance. A notification that the instance already has is not repeated.
 async fn write_event(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     resource_id: &str,
     message: &str,
     category: EventCategory,
@@ -206,7 +209,10 @@ async fn write_event(
 }
 
 /// The present name of a DB instance or a cluster's member; none if it was deleted.
-fn instance_name(host: &AgentHost, resource_id: &str) -> Result<Option<String>, CatalogError> {
+fn instance_name(
+    host: &NodeAgentContext,
+    resource_id: &str,
+) -> Result<Option<String>, CatalogError> {
     if let Some(assignment) = MemberAssignment::at(&host.catalog, resource_id)? {
         return Ok(Some(assignment.id().to_owned()));
     }

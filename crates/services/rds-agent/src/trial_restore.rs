@@ -8,18 +8,18 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, HeavyWorkKind, StoredRecord, Txn, key_of, retry};
-use quorate_engines::{ChecksumComparison, EngineError, MemberPaths, TableChecksums};
+use quorate_engines::{ChecksumComparison, EngineError, MemberPaths, TableChecksumPass};
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
-    EventCategory, InstanceBackup, InstanceRestore, PassedTrialRestore, ReferenceChecksums,
-    SuspectLog, TrialChecksumOutcome, TrialRestore,
+    EventCategory, InstanceContinuousBackup, InstanceRestoreSource, PassedTrialRestore,
+    ReferenceChecksumOutcome, ReferenceChecksums, SuspectLogFinding, TrialRestore,
 };
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
-use crate::table_checksums;
+use crate::reference_checksums;
 
 /// The longest interval between polls of the catalog.
 const POLL_EVERY: Duration = Duration::from_secs(5);
@@ -29,19 +29,22 @@ const FOLDER: &str = "trials";
 const NAMED_MAX: usize = 5;
 
 /// Makes the trial restores that the catalog asks of this node, one at a time, for ever.
-pub(crate) async fn run_trials(host: &Arc<AgentHost>) {
-    let mut wakeup = host.catalog.view().watch(&[key_of::<InstanceBackup>("")]);
+pub(crate) async fn run_trials(host: &Arc<NodeAgentContext>) {
+    let mut wakeup = host
+        .catalog
+        .view()
+        .watch(&[key_of::<InstanceContinuousBackup>("")]);
     loop {
         wakeup.mark_unchanged();
         let backups = host
             .catalog
             .view()
-            .select(|backup: &InstanceBackup| backup.open_trial().is_some())
+            .select(|backup: &InstanceContinuousBackup| backup.open_trial().is_some())
             .unwrap_or_else(|error| {
                 tracing::error!(%error, "backups cannot be read");
                 Vec::new()
             });
-        let own = |backup: &StoredRecord<InstanceBackup>| {
+        let own = |backup: &StoredRecord<InstanceContinuousBackup>| {
             let trial = backup
                 .record
                 .trial
@@ -56,8 +59,8 @@ pub(crate) async fn run_trials(host: &Arc<AgentHost>) {
         };
         if let Some((resource_id, restore, trial, outcome)) = backups.iter().find_map(own) {
             let sums = match &outcome {
-                Some(TrialChecksumOutcome::Taken(taken)) => Ok(taken),
-                Some(TrialChecksumOutcome::Failed(why)) => Err(why.as_str()),
+                Some(ReferenceChecksumOutcome::Taken(taken)) => Ok(taken),
+                Some(ReferenceChecksumOutcome::Failed(why)) => Err(why.as_str()),
                 None => Err("a node of an earlier version has asked for none"),
             };
             let turn = host.turns.join(HeavyWorkKind::Trial);
@@ -78,9 +81,9 @@ pub(crate) async fn run_trials(host: &Arc<AgentHost>) {
 
 /// Restores a backup into a scratch folder, compares it with its source, and reads all of it.
 async fn try_restore(
-    host: &Arc<AgentHost>,
+    host: &Arc<NodeAgentContext>,
     resource_id: &str,
-    restore: &InstanceRestore,
+    restore: &InstanceRestoreSource,
     taken: Option<&ReferenceChecksums>,
 ) -> Result<ChecksumComparison, ReconcileError> {
     let Some(assignment) = MemberAssignment::at(&host.catalog, resource_id)? else {
@@ -105,9 +108,9 @@ async fn try_restore(
     }
     let tried = async {
         member.prepare_folder()?;
-        let mut sums = TableChecksums::default();
+        let mut sums = TableChecksumPass::default();
         if let (Some(taken), Some(archive)) = (taken, &host.archive) {
-            let fetched = table_checksums::fetch(archive, &taken.object).await;
+            let fetched = reference_checksums::fetch(archive, &taken.object).await;
             sums = fetched.map_err(|e| ReconcileError::Host(e.to_string()))?;
         }
         let place = member.fetch(&assignment, restore).await?;
@@ -160,7 +163,7 @@ fn difference(comparison: &ChecksumComparison) -> Option<String> {
 
 /// Records a trial restore's result, unless the trial has been superseded.
 async fn note(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     resource_id: &str,
     trial: &TrialRestore,
     sums: Result<&ReferenceChecksums, &str>,
@@ -190,7 +193,11 @@ async fn note(
     let failure = verdict.err();
     tracing::info!(resource = %resource_id, message, "a trial restore has finished");
     retry(|| async {
-        let Some(stored) = host.catalog.read::<InstanceBackup>(resource_id).await? else {
+        let Some(stored) = host
+            .catalog
+            .read::<InstanceContinuousBackup>(resource_id)
+            .await?
+        else {
             return Ok(());
         };
         if stored.record.trial.as_ref() != Some(trial) {
@@ -213,7 +220,7 @@ async fn note(
             .filter(|_| differs.is_some())
         {
             let standby = instance.topology.standby();
-            record.suspect = Some(SuspectLog {
+            record.suspect = Some(SuspectLogFinding {
                 since: now,
                 standby: standby.and_then(|(node, _)| instance.copy_name(node)),
             });

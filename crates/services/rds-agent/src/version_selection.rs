@@ -13,17 +13,17 @@ use crate::reconcile_loop::ReconcileError;
 
 /// The engine version that actually runs, paired with the one in the catalog record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RunningVersion {
+pub struct RecordedVersionCorrection {
     /// The engine version in the database's catalog record, as in `15.18`.
     recorded: String,
     /// The engine version of the server that actually runs.
     runs: String,
 }
 
-impl RunningVersion {
+impl RecordedVersionCorrection {
     /// Pairs the engine version in the record (`recorded`) with the version of the running program (`runs`).
-    pub fn new(recorded: &str, runs: &str) -> RunningVersion {
-        RunningVersion {
+    pub fn new(recorded: &str, runs: &str) -> RecordedVersionCorrection {
+        RecordedVersionCorrection {
             recorded: recorded.to_owned(),
             runs: with_program_version(recorded, runs),
         }
@@ -51,7 +51,7 @@ impl RunningVersion {
     /// The event's message and category when an engine runs another version than recorded. A newer one gets AWS's text for a minor
     /// upgrade. `subject` is as in `Database instance`.
     pub fn event(&self, subject: &str) -> (String, EventCategory) {
-        let RunningVersion { recorded, runs } = self;
+        let RecordedVersionCorrection { recorded, runs } = self;
         if version_key(runs) > version_key(recorded) {
             let message =
                 format!("{subject} has been patched: source version {recorded} => {runs}");
@@ -125,16 +125,16 @@ mod tests {
 
     #[test]
     fn a_record_follows_what_runs_unless_it_asks_for_something_else_since() {
-        let newer = RunningVersion::new("15.18", "15.19");
+        let newer = RecordedVersionCorrection::new("15.18", "15.19");
         assert_eq!(newer.correction("15.18"), Some("15.19"));
         assert_eq!(newer.correction("15.19"), None);
         assert_eq!(newer.correction("15.20"), None);
         assert_eq!(
-            RunningVersion::new("15.18", "15.18").correction("15.18"),
+            RecordedVersionCorrection::new("15.18", "15.18").correction("15.18"),
             None
         );
         let maria = "8.0.mysql_aurora.3.mariadb.10.11.19";
-        let newer = RunningVersion::new(maria, "10.11.20");
+        let newer = RecordedVersionCorrection::new(maria, "10.11.20");
         let runs = "8.0.mysql_aurora.3.mariadb.10.11.20";
         assert_eq!(newer.correction(maria), Some(runs));
         let (message, category) = newer.event("Database cluster");
@@ -143,7 +143,8 @@ mod tests {
             message,
             format!("Database cluster has been patched: source version {maria} => {runs}")
         );
-        let (message, category) = RunningVersion::new("15.18", "15.9").event("Database instance");
+        let (message, category) =
+            RecordedVersionCorrection::new("15.18", "15.9").event("Database instance");
         assert_eq!(category, EventCategory::Notification);
         assert!(message.contains("older than 15.18"), "{message}");
     }

@@ -3,10 +3,11 @@
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::cross_region::for_this_region;
 use quorate_rds::model::{
-    CrossRegionPurpose, CrossRegionSource, InstanceBackup, RetainedBackup, SourceRegionContact,
+    CrossRegionInstanceSource, CrossRegionReplicationPurpose, InstanceContinuousBackup,
+    RetainedBackupSource, SourceRegionContact,
 };
 
-use crate::backup::describe_one;
+use crate::automated_backups::describe_one;
 use crate::cross_region::{self, CrossRegionResource};
 use crate::instance::validation;
 use crate::{RdsError, Reply, RequestContext, Result, invalid};
@@ -33,7 +34,7 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
         ));
     }
     let (following, _) = source(context)?
-        .follow(context, CrossRegionPurpose::Backups(days))
+        .follow(context, CrossRegionReplicationPurpose::Backups(days))
         .await?;
     let source = &following.source;
     let id = &following.source.resource_id;
@@ -47,14 +48,14 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
     settings.backup_retention_days = days;
     settings.recorded.key = cross_region::key(context, settings.storage_encrypted)?;
     settings.recorded.backup_tags = context.tags()?;
-    let retained = Some(RetainedBackup {
+    let retained = Some(RetainedBackupSource {
         instance: following.name.clone(),
         created_at: source.created_at,
         settings,
         region: Some(following.region.clone()),
     });
     retry(|| async {
-        let txn = match context.read::<CrossRegionSource>(id).await? {
+        let txn = match context.read::<CrossRegionInstanceSource>(id).await? {
             None => Txn::new().insert(id, &following),
             Some(stopped) if stopped.record.contact == SourceRegionContact::Ended => {
                 Txn::new().replace(&stopped, &following)
@@ -66,19 +67,19 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
             }
         };
         let retained = retained.clone();
-        let txn = match context.read::<InstanceBackup>(id).await? {
+        let txn = match context.read::<InstanceContinuousBackup>(id).await? {
             Some(kept) => txn.replace(
                 &kept,
-                &InstanceBackup {
+                &InstanceContinuousBackup {
                     retained,
                     ..kept.record.clone()
                 },
             ),
             None => txn.insert(
                 id,
-                &InstanceBackup {
+                &InstanceContinuousBackup {
                     retained,
-                    ..InstanceBackup::default()
+                    ..InstanceContinuousBackup::default()
                 },
             ),
         };
@@ -91,8 +92,8 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
 /// `StopDBInstanceAutomatedBackupsReplication`. It needs no answer from the source's region.
 pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
     let far = source(context)?;
-    let is_meant = |StoredRecord { record, .. }: &StoredRecord<CrossRegionSource>| {
-        record.purpose != CrossRegionPurpose::Replica
+    let is_meant = |StoredRecord { record, .. }: &StoredRecord<CrossRegionInstanceSource>| {
+        record.purpose != CrossRegionReplicationPurpose::Replica
             && record.contact != SourceRegionContact::Ended
             && record.region == far.region
             && record.name == far.id
@@ -106,7 +107,7 @@ pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
             ))
         };
         let following = following.ok_or_else(absent)?;
-        let ended = CrossRegionSource {
+        let ended = CrossRegionInstanceSource {
             contact: SourceRegionContact::Ended,
             ..following.record.clone()
         };

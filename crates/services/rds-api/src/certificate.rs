@@ -1,6 +1,6 @@
 //! `DescribeCertificates`: the region has one certificate authority.
 
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
@@ -11,7 +11,7 @@ pub(crate) const VALID_TILL: &str = "2061-01-01T00:00:00.000Z";
 
 /// `DescribeCertificates`.
 pub(crate) fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let own = &context.region.ca_identifier;
     if let Some(requested) = context.params.text("CertificateIdentifier")

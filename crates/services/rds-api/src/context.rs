@@ -2,10 +2,10 @@
 
 use quorate_base::{AccountId, Arn, Revision};
 use quorate_control::{Catalog, EndpointAddress, Record, StoredRecord, Txn, retry};
-use quorate_rds::events::ResourceOwner;
+use quorate_rds::events::RegionAccount;
 use quorate_rds::model::{Tag, id_of_cluster};
-use quorate_wire::parameters::{ActionRequest, ParameterTable};
 use quorate_wire::query::QueryParams;
+use quorate_wire::request_parameters::{QueryActionParams, RequestParameterTable};
 use quorate_wire::tags::read_tags;
 
 use crate::region::RdsRegion;
@@ -20,7 +20,7 @@ pub(crate) struct RequestContext<'a> {
     /// The request's `Host` header.
     pub(crate) called: Option<&'a str>,
     /// The request as the client sent it, which the declarative tables of request parameters validate.
-    pub(crate) request: ActionRequest<'a>,
+    pub(crate) request: QueryActionParams<'a>,
     /// The request's parameters. Those of a request about a Multi-AZ DB cluster may be translated to the names that DB instances
     /// use.
     pub(crate) params: QueryParams<'a>,
@@ -87,7 +87,7 @@ impl RequestContext<'_> {
     }
 
     /// The table of the request parameters of the instance or Multi-AZ DB cluster that the request is about.
-    pub(crate) fn instance_members(&self) -> &'static ParameterTable {
+    pub(crate) fn instance_members(&self) -> &'static RequestParameterTable {
         if self.of_cluster {
             &MULTI_AZ_CLUSTERS
         } else {
@@ -101,8 +101,8 @@ impl RequestContext<'_> {
     }
 
     /// The region and account that own the resources, for events.
-    pub(crate) fn owner(&self) -> ResourceOwner {
-        ResourceOwner {
+    pub(crate) fn owner(&self) -> RegionAccount {
+        RegionAccount {
             region: self.region.name.clone(),
             account: self.account.clone(),
         }

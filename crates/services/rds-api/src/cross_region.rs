@@ -4,11 +4,11 @@ use serde::de::DeserializeOwned;
 
 use quorate_base::{Arn, RegionName};
 use quorate_control::CatalogError;
-use quorate_kms::KeyError;
+use quorate_kms::KeyUseError;
 use quorate_neighbours::{NeighbourError, NeighbourRegion};
-use quorate_rds::cross_region::{FIND, RemoteInstance, RemoteLookupRequest};
+use quorate_rds::cross_region::{CrossRegionLookupRequest, FIND, RemoteInstance};
 use quorate_rds::model::{
-    CrossRegionPurpose, CrossRegionSource, InstanceStatus, SourceRegionContact,
+    CrossRegionInstanceSource, CrossRegionReplicationPurpose, InstanceStatus, SourceRegionContact,
 };
 
 use crate::{RdsError, RequestContext, Result};
@@ -41,7 +41,7 @@ impl CrossRegionResource {
     pub(crate) async fn find<R: DeserializeOwned>(
         &self,
         context: &RequestContext<'_>,
-        kind: fn(String) -> RemoteLookupRequest,
+        kind: fn(String) -> CrossRegionLookupRequest,
     ) -> Result<Option<R>> {
         let neighbour = NeighbourRegion::new(&context.region.links, &self.region);
         neighbour
@@ -49,7 +49,7 @@ impl CrossRegionResource {
             .await
             .map_err(|error| {
                 if let NeighbourError::Failed(why) = &error
-                    && KeyError::is_lock(why)
+                    && KeyUseError::is_lock(why)
                 {
                     return RdsError::KeyNotAccessible(why.clone());
                 }
@@ -69,9 +69,11 @@ impl CrossRegionResource {
     pub(crate) async fn follow(
         self,
         context: &RequestContext<'_>,
-        purpose: CrossRegionPurpose,
-    ) -> Result<(CrossRegionSource, usize)> {
-        let found = self.find(context, RemoteLookupRequest::Instance).await?;
+        purpose: CrossRegionReplicationPurpose,
+    ) -> Result<(CrossRegionInstanceSource, usize)> {
+        let found = self
+            .find(context, CrossRegionLookupRequest::Instance)
+            .await?;
         let RemoteInstance { instance, replicas } =
             found.ok_or_else(|| RdsError::InstanceNotFound(self.id.clone()))?;
         let refusal = match (instance.status, instance.settings.backup_retention_days) {
@@ -79,7 +81,7 @@ impl CrossRegionResource {
                 "has no automated backups. Set its backup retention period to a non-zero value"
             }
             (InstanceStatus::Available, _) => {
-                let following = CrossRegionSource {
+                let following = CrossRegionInstanceSource {
                     region: self.region,
                     name: self.id,
                     source: instance,

@@ -8,11 +8,11 @@ use super::global;
 use crate::clusters::snapshot::{self as cluster_snapshot, describe_attributes, modify_attribute};
 use crate::clusters::{cluster, endpoint, member, multi_az, restore};
 use crate::request_params::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, OTHERS};
-use crate::roles_and_activity_streams::{self, RoleOwnerKind};
+use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
 use crate::{
-    RdsError, Reply, RequestContext, Result, backup, backup_replication, certificate, engines,
-    event, event_subscription, http_endpoint, instance, log_file, maintenance, option_group,
-    parameter_group as groups, proxy, snapshot, subnet_group, tags,
+    RdsError, Reply, RequestContext, Result, automated_backups, backup_replication, certificate,
+    engines, event, event_subscription, http_endpoint, instance, log_file, maintenance,
+    option_group, parameter_group as groups, proxy, snapshot, subnet_group, tags,
 };
 
 /// Routes an RDS API action to its handler, and returns the response.
@@ -35,16 +35,16 @@ pub(crate) async fn dispatch(action: &str, context: &RequestContext<'_>) -> Repl
         "DeleteDBInstance" => instance::delete(context).await,
 
         "AddRoleToDBInstance" => {
-            roles_and_activity_streams::add_role(context, RoleOwnerKind::Instance).await
+            roles_and_activity_streams::add_role(context, IamRoleOwnerKind::Instance).await
         }
         "AddRoleToDBCluster" => {
-            roles_and_activity_streams::add_role(context, RoleOwnerKind::Cluster).await
+            roles_and_activity_streams::add_role(context, IamRoleOwnerKind::Cluster).await
         }
         "RemoveRoleFromDBInstance" => {
-            roles_and_activity_streams::remove_role(context, RoleOwnerKind::Instance).await
+            roles_and_activity_streams::remove_role(context, IamRoleOwnerKind::Instance).await
         }
         "RemoveRoleFromDBCluster" => {
-            roles_and_activity_streams::remove_role(context, RoleOwnerKind::Cluster).await
+            roles_and_activity_streams::remove_role(context, IamRoleOwnerKind::Cluster).await
         }
         "EnableHttpEndpoint" => http_endpoint::switch(context, true).await,
         "DisableHttpEndpoint" => http_endpoint::switch(context, false).await,
@@ -62,8 +62,8 @@ pub(crate) async fn dispatch(action: &str, context: &RequestContext<'_>) -> Repl
         "ModifyDBSnapshotAttribute" => modify_attribute::<Snapshot>(context).await,
         "RestoreDBInstanceFromDBSnapshot" => snapshot::restore(context).await,
         "RestoreDBInstanceToPointInTime" => snapshot::restore_to_point_in_time(context).await,
-        "DescribeDBInstanceAutomatedBackups" => backup::describe(context).await,
-        "DeleteDBInstanceAutomatedBackup" => backup::delete(context).await,
+        "DescribeDBInstanceAutomatedBackups" => automated_backups::describe(context).await,
+        "DeleteDBInstanceAutomatedBackup" => automated_backups::delete(context).await,
         "StartDBInstanceAutomatedBackupsReplication" => backup_replication::start(context).await,
         "StopDBInstanceAutomatedBackupsReplication" => backup_replication::stop(context).await,
 

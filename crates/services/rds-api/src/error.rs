@@ -5,8 +5,8 @@
 use http::StatusCode;
 
 use quorate_base::RegionName;
-use quorate_control::{CatalogError, MaybeConflict};
-use quorate_wire::error::{INTERNAL, InputError, UNAVAILABLE, absent, bad};
+use quorate_control::{CatalogError, ConflictAwareError};
+use quorate_wire::error::{INTERNAL, ParameterError, UNAVAILABLE, absent, bad};
 use quorate_wire::error_table;
 use quorate_wire::query::QueryError;
 use quorate_wire::xml::XmlElement;
@@ -110,13 +110,13 @@ pub(crate) fn invalid<T>(why: impl Into<String>) -> Result<T> {
     Err(RdsError::InvalidValue(why.into()))
 }
 
-impl From<InputError> for RdsError {
-    fn from(error: InputError) -> Self {
+impl From<ParameterError> for RdsError {
+    fn from(error: ParameterError) -> Self {
         match error {
-            InputError::Query(error) => Self::Query(error),
-            InputError::Invalid(why) => Self::InvalidValue(why),
-            InputError::Refused(why) => Self::InvalidCombination(why),
-            InputError::TooManyTags => Self::InvalidValue(error.to_string()),
+            ParameterError::Query(error) => Self::Query(error),
+            ParameterError::Invalid(why) => Self::InvalidValue(why),
+            ParameterError::Refused(why) => Self::InvalidCombination(why),
+            ParameterError::TooManyTags => Self::InvalidValue(error.to_string()),
         }
     }
 }
@@ -127,7 +127,7 @@ impl From<CatalogError> for RdsError {
     }
 }
 
-impl MaybeConflict for RdsError {
+impl ConflictAwareError for RdsError {
     fn is_conflict(&self) -> bool {
         matches!(self, Self::Catalog(e) if e.is_conflict())
     }

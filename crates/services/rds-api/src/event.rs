@@ -2,9 +2,9 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::StoredRecord;
-use quorate_rds::model::{Event, EventCategory, EventSource};
+use quorate_rds::model::{Event, EventCategory, RdsEventSourceType};
 use quorate_wire::event_time_range::read_period;
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::{Reply, RequestContext, invalid, refused};
@@ -25,7 +25,7 @@ const SOURCE_TYPES: [&str; 9] = [
 /// `DescribeEvents`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     let period = read_period(params, UnixMillis::now())?;
     let source_type = params.text("SourceType");
     if let Some(unknown) = source_type.filter(|requested| !SOURCE_TYPES.contains(requested)) {
@@ -64,13 +64,13 @@ fn to_element(event: &Event) -> XmlElement {
         .field("SourceArn", &event.source_arn)
 }
 
-pub(crate) fn source_word(source: EventSource) -> &'static str {
+pub(crate) fn source_word(source: RdsEventSourceType) -> &'static str {
     match source {
-        EventSource::DbInstance => "db-instance",
-        EventSource::DbParameterGroup => "db-parameter-group",
-        EventSource::DbCluster => "db-cluster",
-        EventSource::DbClusterSnapshot => "db-cluster-snapshot",
-        EventSource::DbSnapshot => "db-snapshot",
+        RdsEventSourceType::DbInstance => "db-instance",
+        RdsEventSourceType::DbParameterGroup => "db-parameter-group",
+        RdsEventSourceType::DbCluster => "db-cluster",
+        RdsEventSourceType::DbClusterSnapshot => "db-cluster-snapshot",
+        RdsEventSourceType::DbSnapshot => "db-snapshot",
     }
 }
 

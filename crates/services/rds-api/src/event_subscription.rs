@@ -3,7 +3,7 @@
 use quorate_base::{Arn, UnixMillis};
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::EventSubscription;
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryParams;
 use quorate_wire::xml::XmlElement;
 
@@ -148,7 +148,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeEventSubscriptions`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let found: Vec<StoredRecord<EventSubscription>> = match context.params.text(NAME) {
         Some(name) => vec![find(context, name).await?],

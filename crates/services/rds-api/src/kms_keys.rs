@@ -1,6 +1,6 @@
 //! Resolves and checks the KMS keys of RDS requests: the keys that they name, and the keys of the resources that they read.
 
-use quorate_kms::{KeyError, bind, require_usable};
+use quorate_kms::{KeyUseError, bind, require_usable};
 use quorate_rds::model::StoredOptions;
 
 use crate::context::RequestContext;
@@ -31,14 +31,14 @@ impl RequestContext<'_> {
     }
 }
 
-impl From<KeyError> for RdsError {
-    fn from(error: KeyError) -> RdsError {
+impl From<KeyUseError> for RdsError {
+    fn from(error: KeyUseError) -> RdsError {
         match error {
-            KeyError::Locked(lock) => RdsError::KeyNotAccessible(format!(
+            KeyUseError::Locked(lock) => RdsError::KeyNotAccessible(format!(
                 "The specified KMS key [{}] does not exist, is not enabled or you do not have permissions to access it.",
                 lock.arn
             )),
-            KeyError::Catalog(error) => error.into(),
+            KeyUseError::Catalog(error) => error.into(),
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Owns AWS's action names, parameter names, response shapes and error codes. Handlers validate, write the desired state and
 //! describe it. They start nothing. Must not know how that state is reached.
 
-mod backup;
+mod automated_backups;
 mod backup_replication;
 mod blue_green;
 mod certificate;
@@ -11,6 +11,7 @@ mod clusters;
 mod context;
 mod cross_region;
 mod dispatch;
+mod endpoint_allocation;
 mod engines;
 mod error;
 mod event;
@@ -29,7 +30,6 @@ mod notification;
 mod option_group;
 mod parameter_group;
 mod permissions;
-mod ports;
 mod proxy;
 mod region;
 pub mod request_params;

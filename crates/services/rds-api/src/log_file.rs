@@ -2,13 +2,13 @@
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::StoredRecord;
-use quorate_rds::clusters::model::{Cluster, MemberNameRecord};
+use quorate_rds::clusters::model::{Cluster, MemberIdentifierIndex};
 use quorate_rds::log_file_rpc::{
-    LogFile, LogFileOwner, LogFilePortion, LogFileRequest, LogFileResponse, LogReadMarker,
-    LogReadStart,
+    LogFile, LogFileOwner, LogFilePortion, LogFileReadMarker, LogFileReadStart, LogFileRequest,
+    LogFileResponse,
 };
 use quorate_rds::model::Instance;
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
@@ -18,7 +18,7 @@ use crate::{RdsError, Reply, RequestContext, Result};
 /// `DescribeDBLogFiles`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     DescribeFilters::read(params, &[])?;
     let contains = params.text("FilenameContains").unwrap_or_default();
     let number = |name| -> Result<Option<u64>> {
@@ -55,7 +55,7 @@ pub(crate) async fn download(context: &RequestContext<'_>) -> Reply {
         file: name.to_owned(),
         at: params
             .text("Marker")
-            .map_or(Ok(LogReadStart::Latest), read_marker)?,
+            .map_or(Ok(LogFileReadStart::Latest), read_marker)?,
         lines_max: params.integer("NumberOfLines")?.map(lines).transpose()?,
     };
     match ask(context, Some(piece)).await? {
@@ -80,18 +80,18 @@ fn lines(requested: i64) -> Result<u32> {
 }
 
 /// Parses the `Marker` of a log download: `0` for the beginning, else the log's id and an offset, as in `17:13387550`.
-fn read_marker(text: &str) -> Result<LogReadStart> {
+fn read_marker(text: &str) -> Result<LogFileReadStart> {
     if text == "0" {
-        return Ok(LogReadStart::Beginning);
+        return Ok(LogFileReadStart::Beginning);
     }
     let mark = || {
         let (log, at) = text.split_once(':')?;
-        Some(LogReadMarker {
+        Some(LogFileReadMarker {
             log: log.parse().ok()?,
             at: at.parse().ok()?,
         })
     };
-    mark().map(LogReadStart::After).ok_or_else(|| {
+    mark().map(LogFileReadStart::After).ok_or_else(|| {
         RdsError::InvalidValue(String::from(
             "The request has an invalid Marker. It must be 0 or the Marker of an earlier response.",
         ))
@@ -130,7 +130,7 @@ async fn find(
         let owner = LogFileOwner::Instance(found.record.resource_id);
         return Ok(Some((found.record.topology.primary, owner)));
     }
-    let Some(known) = context.read::<MemberNameRecord>(id).await? else {
+    let Some(known) = context.read::<MemberIdentifierIndex>(id).await? else {
         return Ok(None);
     };
     let instances: Vec<StoredRecord<Instance>> = context.list().await?;

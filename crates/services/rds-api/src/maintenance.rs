@@ -4,7 +4,7 @@ use quorate_base::Arn;
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::decide::minor_upgrade::newer_version;
 use quorate_rds::model::{HostEngineList, Instance};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
@@ -57,7 +57,7 @@ fn element(context: &RequestContext<'_>, id: &str, offered: &PendingMinorUpgrade
 /// `DescribePendingMaintenanceActions`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(params, &["db-cluster-id", "db-instance-id"])?;
     let resource = params
         .text("ResourceIdentifier")

@@ -2,7 +2,7 @@
 
 use quorate_control::{CatalogError, View};
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::model::{Event, EventSource, EventSubscription, Instance, id_of_cluster};
+use quorate_rds::model::{Event, EventSubscription, Instance, RdsEventSourceType, id_of_cluster};
 use serde_json::{Map, Value, json};
 
 use super::event::{category_word, source_word};
@@ -64,10 +64,10 @@ pub fn sns_message(event: &Event, view: &View) -> Result<Value, CatalogError> {
             .map(|found| found.map(|it| it.record.tags))
     };
     let tags = match event.source {
-        EventSource::DbInstance => of_instance(id)?.or(view
+        RdsEventSourceType::DbInstance => of_instance(id)?.or(view
             .find(|it: &Cluster| it.members.contains_key(id))?
             .map(|it| it.record.members[id].tags.clone())),
-        EventSource::DbCluster => {
+        RdsEventSourceType::DbCluster => {
             of_instance(&id_of_cluster(id))?.or(view.read::<Cluster>(id)?.map(|it| it.record.tags))
         }
         _ => None,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::{InstanceSettings, OptionGroup};
 use quorate_rds::offerings::{AUDIT_OPTION, ApiEngine, audit_settings, family_of, major_of};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryParams;
 use quorate_wire::subnets::OWN_VPC;
 use quorate_wire::xml::XmlElement;
@@ -113,7 +113,7 @@ fn majors(engines: &AvailableEngines, engine: ApiEngine) -> Vec<&str> {
 /// `DescribeOptionGroups`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     DescribeFilters::read(params, &[])?;
     let stored: Vec<StoredRecord<OptionGroup>> = context.list().await?;
     let mut groups: Vec<(String, OptionGroup)> =
@@ -151,7 +151,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
 /// `DescribeOptionGroupOptions`.
 pub(crate) async fn describe_options(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    PageRequest::read(params)?;
+    MarkerPageRequest::read(params)?;
     let engine = validation::engine(params.required("EngineName")?)?;
     let requested = params.text("MajorEngineVersion");
     let engines = AvailableEngines::read(context).await?;

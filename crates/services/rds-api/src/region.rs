@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_base::{BackupWindowHour, RegionName, ZoneName};
-use quorate_control::{Catalog, EndpointAllocator, EndpointHost, RegionLinks};
+use quorate_base::{DefaultBackupWindowHour, RegionName, ZoneName};
+use quorate_control::{Catalog, CrossRegionCaller, EndpointAllocator, EndpointHostPolicy};
 use quorate_rds::log_file_rpc::LogFileClient;
 use quorate_wire::subnets::SubnetSource;
 
@@ -17,13 +17,13 @@ pub struct RdsRegion {
     /// The region's catalog.
     pub catalog: Catalog,
     /// The region's links to other regions.
-    pub links: Arc<RegionLinks>,
+    pub links: Arc<CrossRegionCaller>,
     /// The hour, in UTC, at which resources' default backup window begins. The default maintenance window derives from it.
-    pub window_hour: BackupWindowHour,
+    pub window_hour: DefaultBackupWindowHour,
     /// The address that endpoints share, as in `127.0.0.1`.
     pub endpoint_address: IpAddr,
     /// Determines the host (DNS name or IP address) that API responses give for each endpoint.
-    pub endpoint_host: EndpointHost,
+    pub endpoint_host: EndpointHostPolicy,
     /// Looks up subnets at the external endpoint to which EC2 calls are forwarded, if one is configured.
     pub subnets: Option<Arc<dyn SubnetSource>>,
     /// Whether the nearest installed engine version substitutes for a requested one that no host has.

@@ -4,7 +4,9 @@
 use quorate_control::{Txn, retry};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::clusters::transitions;
-use quorate_rds::model::{ActivityStream, AssociatedRole, Instance, StoredOptions, id_of_cluster};
+use quorate_rds::model::{
+    ActivityStreamSettings, AssociatedRole, Instance, StoredOptions, id_of_cluster,
+};
 use quorate_wire::xml::XmlElement;
 
 use crate::{RdsError, Reply, RequestContext, Result, invalid};
@@ -16,21 +18,21 @@ const TEXT_CHARS_MAX: usize = 2_048;
 /// The kind of resource that has IAM roles: instance or cluster. Its name is a part of request parameters, XML elements and error
 /// codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RoleOwnerKind {
+pub(crate) enum IamRoleOwnerKind {
     Instance,
     Cluster,
 }
 
 /// `AddRoleToDBInstance` and `AddRoleToDBCluster`.
-pub(crate) async fn add_role(context: &RequestContext<'_>, owner: RoleOwnerKind) -> Reply {
+pub(crate) async fn add_role(context: &RequestContext<'_>, owner: IamRoleOwnerKind) -> Reply {
     let (id, role) = requested_role(context, owner)?;
     change(context, owner, &id, |recorded, _| {
         if recorded.roles.iter().any(|other| {
             *other == role || (role.feature.is_some() && other.feature == role.feature)
         }) {
             return Err(match owner {
-                RoleOwnerKind::Instance => RdsError::InstanceRoleExists(role.arn.clone()),
-                RoleOwnerKind::Cluster => RdsError::ClusterRoleExists(role.arn.clone()),
+                IamRoleOwnerKind::Instance => RdsError::InstanceRoleExists(role.arn.clone()),
+                IamRoleOwnerKind::Cluster => RdsError::ClusterRoleExists(role.arn.clone()),
             });
         }
         if recorded.roles.len() >= ROLES_MAX {
@@ -43,13 +45,13 @@ pub(crate) async fn add_role(context: &RequestContext<'_>, owner: RoleOwnerKind)
 }
 
 /// `RemoveRoleFromDBInstance` and `RemoveRoleFromDBCluster`.
-pub(crate) async fn remove_role(context: &RequestContext<'_>, owner: RoleOwnerKind) -> Reply {
+pub(crate) async fn remove_role(context: &RequestContext<'_>, owner: IamRoleOwnerKind) -> Reply {
     let (id, role) = requested_role(context, owner)?;
     change(context, owner, &id, |recorded, _| {
         let found = recorded.roles.iter().position(|other| *other == role);
         recorded.roles.remove(found.ok_or_else(|| match owner {
-            RoleOwnerKind::Instance => RdsError::InstanceRoleNotFound(role.arn.clone()),
-            RoleOwnerKind::Cluster => RdsError::ClusterRoleNotFound(role.arn.clone()),
+            IamRoleOwnerKind::Instance => RdsError::InstanceRoleNotFound(role.arn.clone()),
+            IamRoleOwnerKind::Cluster => RdsError::ClusterRoleNotFound(role.arn.clone()),
         })?);
         Ok(Vec::new())
     })
@@ -58,7 +60,7 @@ pub(crate) async fn remove_role(context: &RequestContext<'_>, owner: RoleOwnerKi
 
 fn requested_role(
     context: &RequestContext<'_>,
-    owner: RoleOwnerKind,
+    owner: IamRoleOwnerKind,
 ) -> Result<(String, AssociatedRole)> {
     let id = context
         .params
@@ -69,7 +71,7 @@ fn requested_role(
         return invalid(format!("{arn} is not the ARN of an IAM role."));
     }
     let has_feature =
-        owner == RoleOwnerKind::Instance || context.params.text("FeatureName").is_some();
+        owner == IamRoleOwnerKind::Instance || context.params.text("FeatureName").is_some();
     let feature = has_feature
         .then(|| bounded(context, "FeatureName"))
         .transpose()?;
@@ -92,10 +94,10 @@ pub(crate) async fn start_stream(context: &RequestContext<'_>) -> Reply {
     }
     change(
         context,
-        RoleOwnerKind::Cluster,
+        IamRoleOwnerKind::Cluster,
         &streamed_cluster(context)?,
         |recorded, resource_id| {
-            let stream = ActivityStream {
+            let stream = ActivityStreamSettings {
                 key: key.clone(),
                 mode: mode.to_owned(),
                 name: format!("aws-rds-das-{resource_id}"),
@@ -121,7 +123,7 @@ pub(crate) async fn start_stream(context: &RequestContext<'_>) -> Reply {
 pub(crate) async fn stop_stream(context: &RequestContext<'_>) -> Reply {
     change(
         context,
-        RoleOwnerKind::Cluster,
+        IamRoleOwnerKind::Cluster,
         &streamed_cluster(context)?,
         |recorded, _| {
             let stopped = || {
@@ -148,7 +150,7 @@ fn streamed_cluster(context: &RequestContext<'_>) -> Result<String> {
     }
 }
 
-fn stream_answer(stream: &ActivityStream, status: &str) -> Vec<XmlElement> {
+fn stream_answer(stream: &ActivityStreamSettings, status: &str) -> Vec<XmlElement> {
     vec![
         XmlElement::text("KmsKeyId", &stream.key),
         XmlElement::text("KinesisStreamName", &stream.name),
@@ -159,12 +161,12 @@ fn stream_answer(stream: &ActivityStream, status: &str) -> Vec<XmlElement> {
 /// Changes a resource's stored-only settings. `edit` also gets the resource id.
 async fn change(
     context: &RequestContext<'_>,
-    owner: RoleOwnerKind,
+    owner: IamRoleOwnerKind,
     id: &str,
     edit: impl Fn(&mut StoredOptions, &str) -> Reply,
 ) -> Reply {
     retry(|| async {
-        if owner == RoleOwnerKind::Cluster
+        if owner == IamRoleOwnerKind::Cluster
             && let Some(stored) = context.read::<Cluster>(id).await?
         {
             let mut cluster = stored.record.clone();
@@ -175,8 +177,12 @@ async fn change(
             return Ok(answer);
         }
         let (key, missing) = match owner {
-            RoleOwnerKind::Instance => (id.to_owned(), RdsError::InstanceNotFound(id.to_owned())),
-            RoleOwnerKind::Cluster => (id_of_cluster(id), RdsError::ClusterNotFound(id.to_owned())),
+            IamRoleOwnerKind::Instance => {
+                (id.to_owned(), RdsError::InstanceNotFound(id.to_owned()))
+            }
+            IamRoleOwnerKind::Cluster => {
+                (id_of_cluster(id), RdsError::ClusterNotFound(id.to_owned()))
+            }
         };
         let stored = context.read::<Instance>(&key).await?.ok_or(missing)?;
         let mut instance = stored.record.clone();
@@ -190,7 +196,7 @@ async fn change(
 }
 
 /// The XML response fields for the associated IAM roles and the activity stream of a DB instance or cluster.
-pub(crate) fn fields(owner: RoleOwnerKind, recorded: &StoredOptions) -> Vec<XmlElement> {
+pub(crate) fn fields(owner: IamRoleOwnerKind, recorded: &StoredOptions) -> Vec<XmlElement> {
     let roles = XmlElement::list("AssociatedRoles", &recorded.roles, |role| {
         XmlElement::new(format!("DB{owner:?}Role"))
             .field("RoleArn", &role.arn)

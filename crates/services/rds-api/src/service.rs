@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use quorate_base::RegionName;
-use quorate_wire::access::{ContextDepth, RequiredPermission};
-use quorate_wire::parameters::ActionRequest;
-use quorate_wire::query_service::{QueryApi, QueryCall, QueryService};
+use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission};
+use quorate_wire::query_service::{QueryCall, QueryDispatcher, QueryServiceSpec};
+use quorate_wire::request_parameters::QueryActionParams;
 use quorate_wire::service::AwsService;
 
 use crate::dispatch::dispatch;
@@ -38,13 +38,13 @@ const CASELESS: &[&str] = &[
 #[must_use]
 #[inline(never)]
 pub fn rds_service(regions: Vec<RdsRegion>) -> Arc<dyn AwsService> {
-    Arc::new(QueryService::<RdsApi>::new(regions))
+    Arc::new(QueryDispatcher::<RdsApi>::new(regions))
 }
 
 /// RDS's implementation of the Query API.
 struct RdsApi;
 
-impl QueryApi for RdsApi {
+impl QueryServiceSpec for RdsApi {
     const SIGNING_NAME: &'static str = "rds";
     const NAMESPACE: &'static str = "http://rds.amazonaws.com/doc/2014-10-31/";
     const CASELESS: &'static [&'static str] = CASELESS;
@@ -62,7 +62,7 @@ impl QueryApi for RdsApi {
 
     async fn needs(
         request: QueryCall<'_, RdsRegion>,
-        depth: ContextDepth,
+        depth: RequiredContextLevel,
     ) -> Result<Vec<RequiredPermission>, RdsError> {
         permissions::needs(&context(request), depth).await
     }
@@ -77,7 +77,7 @@ fn context(request: QueryCall<'_, RdsRegion>) -> RequestContext<'_> {
         region: request.region,
         account: request.account,
         called: request.host,
-        request: ActionRequest {
+        request: QueryActionParams {
             action: request.action,
             params: request.params.clone(),
         },

@@ -2,7 +2,7 @@
 //! engine.
 
 use quorate_base::Arn;
-use quorate_rds::model::{PerformanceInsights, StoredOptions};
+use quorate_rds::model::{PerformanceInsightsSettings, StoredOptions};
 use quorate_wire::tags::{check_tag_count, put_tags, read_tags};
 use quorate_wire::xml::XmlElement;
 
@@ -127,7 +127,7 @@ fn change_insights(context: &RequestContext<'_>, recorded: &mut StoredOptions) -
     match params.boolean("EnablePerformanceInsights")? {
         Some(false) => recorded.performance_insights = None,
         Some(true) if recorded.performance_insights.is_none() => {
-            recorded.performance_insights = Some(PerformanceInsights {
+            recorded.performance_insights = Some(PerformanceInsightsSettings {
                 key: None,
                 retention_days: RETENTION_DAYS_DEFAULT,
             });

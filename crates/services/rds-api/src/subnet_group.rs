@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::SubnetGroup;
-use quorate_wire::page::PageRequest;
-use quorate_wire::subnets::{OWN_VPC, SubnetPlacement, one_in_each, spread};
+use quorate_wire::marker_pagination::MarkerPageRequest;
+use quorate_wire::subnets::{OWN_VPC, SubnetGroupLayout, one_in_each, spread};
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
@@ -27,7 +27,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
         return invalid("The parameter DBSubnetGroupName must not be default.");
     }
     let description = params.required("DBSubnetGroupDescription")?.to_owned();
-    let SubnetPlacement { subnets, vpc } = subnets(context).await?;
+    let SubnetGroupLayout { subnets, vpc } = subnets(context).await?;
     let group = SubnetGroup {
         description,
         subnets,
@@ -42,7 +42,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeDBSubnetGroups`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let mut groups: Vec<(String, SubnetGroup)> = context
         .list::<SubnetGroup>()
@@ -177,7 +177,7 @@ async fn stored(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord
 }
 
 /// Reads and validates a DB subnet group request's `SubnetIds`, and finds their zones and VPC.
-async fn subnets(context: &RequestContext<'_>) -> Result<SubnetPlacement> {
+async fn subnets(context: &RequestContext<'_>) -> Result<SubnetGroupLayout> {
     let given = context
         .params
         .texts("SubnetIds", "SubnetIdentifier")
@@ -205,7 +205,7 @@ async fn subnets(context: &RequestContext<'_>) -> Result<SubnetPlacement> {
 pub(crate) async fn place(
     context: &RequestContext<'_>,
     subnets: &[&str],
-) -> Result<SubnetPlacement> {
+) -> Result<SubnetGroupLayout> {
     let known = match &context.region.subnets {
         Some(ec2) => ec2
             .describe(&context.region.name, subnets)

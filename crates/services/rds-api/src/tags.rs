@@ -45,7 +45,7 @@ pub(crate) async fn of_resource(
     kind: &str,
     id: &str,
 ) -> Result<Tags> {
-    match (TagAccess {
+    match (ResourceTagAccessor {
         context,
         edit: None,
     })
@@ -58,10 +58,10 @@ pub(crate) async fn of_resource(
 }
 
 /// A function that edits an RDS resource's tags; none for a request that only reads them.
-pub(crate) type TagEdit<'e> = Option<&'e (dyn Fn(&mut Tags) + Sync)>;
+pub(crate) type ResourceTagEditFn<'e> = Option<&'e (dyn Fn(&mut Tags) + Sync)>;
 
 /// Applies `edit`, if any, to the tags of the resource that the request names, and returns them.
-async fn read_or_edit(context: &RequestContext<'_>, edit: TagEdit<'_>) -> Result<Tags> {
+async fn read_or_edit(context: &RequestContext<'_>, edit: ResourceTagEditFn<'_>) -> Result<Tags> {
     let name = context.params.required("ResourceName")?;
     if let Some(global) = name.strip_prefix(&GlobalCluster::arn(context.account, "")) {
         return super::global::edit_tags(context, global, edit).await;
@@ -72,17 +72,17 @@ async fn read_or_edit(context: &RequestContext<'_>, edit: TagEdit<'_>) -> Result
     let arn = name.parse::<Arn>().ok().filter(is_ours);
     let resource = arn.as_ref().and_then(|arn| arn.resource.split_once(':'));
     let (kind, id) = resource.unwrap_or_default();
-    let visit = TagAccess { context, edit };
+    let visit = ResourceTagAccessor { context, edit };
     let id = id.to_ascii_lowercase();
     retry(|| visit.resource(name, kind, &id)).await
 }
 
-struct TagAccess<'v> {
+struct ResourceTagAccessor<'v> {
     context: &'v RequestContext<'v>,
-    edit: TagEdit<'v>,
+    edit: ResourceTagEditFn<'v>,
 }
 
-impl TagAccess<'_> {
+impl ResourceTagAccessor<'_> {
     async fn resource(&self, arn: &str, kind: &str, id: &str) -> Result<Tags> {
         use RdsError as E;
         // A Multi-AZ DB cluster and its snapshots are stored as instance and instance snapshot records, under this derived id.

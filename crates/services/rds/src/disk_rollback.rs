@@ -2,10 +2,10 @@
 
 use quorate_backup::end_chain;
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{CatalogDraft, CatalogError, DiskRollback, StoredRecord};
+use quorate_control::{CatalogError, CatalogWorkingCopy, DiskRollback, StoredRecord};
 
-use crate::events::{ResourceOwner, instance_event};
-use crate::model::{EventCategory, Instance, InstanceBackup};
+use crate::events::{RegionAccount, instance_event};
+use crate::model::{EventCategory, Instance, InstanceContinuousBackup};
 use crate::recovery::replace;
 
 /// Marks the instances' data on a node as possibly lacking commits, because the node's disk was rolled back. A read replica just
@@ -14,8 +14,8 @@ use crate::recovery::replace;
 /// # Errors
 /// When a record cannot be read.
 pub fn note_rollback(
-    catalog: &mut CatalogDraft,
-    owner: &ResourceOwner,
+    catalog: &mut CatalogWorkingCopy,
+    owner: &RegionAccount,
     node: &NodeId,
     rollback: DiskRollback,
 ) -> Result<(), CatalogError> {
@@ -51,8 +51,8 @@ pub fn note_rollback(
 /// # Errors
 /// When a record cannot be read.
 pub fn continue_from(
-    catalog: &mut CatalogDraft,
-    owner: &ResourceOwner,
+    catalog: &mut CatalogWorkingCopy,
+    owner: &RegionAccount,
     stored: &StoredRecord<Instance>,
     node: &NodeId,
 ) -> Result<(), CatalogError> {
@@ -60,7 +60,7 @@ pub fn continue_from(
     record.order = None;
     record.topology.resume_with(node, now);
     replace(catalog, stored, &record)?;
-    if let Some(mut log) = catalog.read::<InstanceBackup>(&record.resource_id)? {
+    if let Some(mut log) = catalog.read::<InstanceContinuousBackup>(&record.resource_id)? {
         let _was_open = end_chain(&mut log.chains, "its DB instance continued with older data");
         catalog.put(&record.resource_id, &log);
     }

@@ -4,19 +4,20 @@ use quorate_base::{AccountId, Arn, RegionName, UnixMillis};
 use quorate_control::{Txn, event_id};
 
 use crate::model::{
-    Event, EventCategory, EventSource, Snapshot, SnapshotStatus, cluster_named, reword_for_cluster,
+    Event, EventCategory, RdsEventSourceType, Snapshot, SnapshotStatus, cluster_named,
+    reword_for_cluster,
 };
 
 /// The region and the account that own the resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ResourceOwner {
+pub struct RegionAccount {
     /// The region that the resources are in.
     pub region: RegionName,
     /// The account.
     pub account: AccountId,
 }
 
-impl ResourceOwner {
+impl RegionAccount {
     /// The ARN of a DB instance.
     #[must_use]
     pub fn instance_arn(&self, id: &str) -> String {
@@ -56,7 +57,7 @@ impl ResourceOwner {
 #[must_use]
 pub fn instance_event(
     at: UnixMillis,
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
     instance: &str,
     message: &str,
     category: EventCategory,
@@ -65,7 +66,7 @@ pub fn instance_event(
         return cluster_event(at, owner, cluster, &reword_for_cluster(message), category);
     }
     let of = (
-        EventSource::DbInstance,
+        RdsEventSourceType::DbInstance,
         instance,
         owner.instance_arn(instance),
     );
@@ -76,12 +77,16 @@ pub fn instance_event(
 #[must_use]
 pub fn cluster_event(
     at: UnixMillis,
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
     cluster: &str,
     message: &str,
     category: EventCategory,
 ) -> (String, Event) {
-    let of = (EventSource::DbCluster, cluster, owner.cluster_arn(cluster));
+    let of = (
+        RdsEventSourceType::DbCluster,
+        cluster,
+        owner.cluster_arn(cluster),
+    );
     event(at, of, message, category)
 }
 
@@ -95,7 +100,7 @@ pub fn parameter_group_event(
 ) -> (String, Event) {
     event(
         at,
-        (EventSource::DbParameterGroup, group, arn),
+        (RdsEventSourceType::DbParameterGroup, group, arn),
         message,
         EventCategory::ConfigurationChange,
     )
@@ -105,13 +110,13 @@ pub fn parameter_group_event(
 #[must_use]
 pub fn snapshot_event(
     at: UnixMillis,
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
     snapshot: &str,
     message: &str,
     category: EventCategory,
 ) -> (String, Event) {
     let of = (
-        EventSource::DbClusterSnapshot,
+        RdsEventSourceType::DbClusterSnapshot,
         snapshot,
         owner.cluster_snapshot_arn(snapshot),
     );
@@ -122,7 +127,7 @@ pub fn snapshot_event(
 #[must_use]
 pub fn instance_snapshot_event(
     at: UnixMillis,
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
     snapshot: &str,
     message: &str,
     category: EventCategory,
@@ -131,7 +136,7 @@ pub fn instance_snapshot_event(
         return snapshot_event(at, owner, snapshot, message, category);
     }
     let of = (
-        EventSource::DbSnapshot,
+        RdsEventSourceType::DbSnapshot,
         snapshot,
         owner.snapshot_arn(snapshot),
     );
@@ -143,7 +148,7 @@ pub fn instance_snapshot_event(
 pub fn with_backup_event(
     txn: Txn,
     at: UnixMillis,
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
     snapshot: &Snapshot,
 ) -> Txn {
     if cluster_named(&snapshot.instance).is_some() {
@@ -167,7 +172,7 @@ pub fn with_backup_event(
 /// Builds an RDS event about the resource with this source type, identifier and ARN. Returns it with its catalog id.
 fn event(
     at: UnixMillis,
-    (source, source_id, source_arn): (EventSource, &str, String),
+    (source, source_id, source_arn): (RdsEventSourceType, &str, String),
     message: &str,
     category: EventCategory,
 ) -> (String, Event) {

@@ -7,16 +7,17 @@ use quorate_control::{Catalog, NodeRoster, NodeSession, NodeSessions, NodeStatus
 
 use crate::clusters::fixture::node;
 use crate::controller::{ControllerConfig, ControllerInputs};
-use crate::decide::storage::StorageAutoscalingRules;
-use crate::events::ResourceOwner;
+use crate::decide::storage::StorageAutoscalingTiming;
+use crate::events::RegionAccount;
 use crate::model::{
-    EngineVersion, HostEngineList, Instance, InstanceMember, InstanceStatus, MemberState,
+    CopyLifecycleState, HostEngineList, InstalledEngineVersion, Instance, InstanceMember,
+    InstanceStatus,
 };
 
 /// A host with these versions of PostgreSQL.
 #[must_use]
 pub fn host(versions: &[&str]) -> HostEngineList {
-    let engine = |version: &&str| EngineVersion {
+    let engine = |version: &&str| InstalledEngineVersion {
         engine: String::from("postgres"),
         version: (*version).to_owned(),
     };
@@ -48,7 +49,7 @@ pub fn make_available(instance: &mut Instance) {
     for zone in zones.chars() {
         let member = InstanceMember {
             behind: None,
-            state: MemberState::Running,
+            state: CopyLifecycleState::Running,
             address: None,
             incarnation: 0,
             since: UnixMillis(0),
@@ -76,14 +77,14 @@ pub fn live_session(zone: char) -> NodeSession {
 #[must_use]
 pub fn poll_catalog(catalog: &Catalog, sessions: Vec<NodeSession>) -> ControllerInputs {
     let config = ControllerConfig {
-        owner: ResourceOwner {
+        owner: RegionAccount {
             region: "us-east-1".parse().expect("it names a region"),
             account: AccountId::default(),
         },
         standby_replace_after_ms: 60_000,
         backup_trial_every_ms: 86_400_000,
         storage_gib_bytes: 1 << 30,
-        storage_growth: StorageAutoscalingRules::default(),
+        storage_growth: StorageAutoscalingTiming::default(),
     };
     let sessions = NodeSessions {
         leader: node('a'),

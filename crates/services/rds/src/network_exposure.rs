@@ -1,7 +1,7 @@
 //! The endpoints, engine ports and security groups of instances, clusters and proxies.
 
 use quorate_control::{
-    AddressChanges, CatalogError, EndpointAddress, ExposedEndpoint, NetworkExposure,
+    AddressChanges, CatalogError, EndpointAddress, ExposedEndpoint, ResourceNetworkExposure,
     ServiceWithEndpoints, StoredRecord, Txn, View, key_of, readdress_table,
 };
 
@@ -10,9 +10,9 @@ use crate::model::{Instance, reported_name};
 use crate::proxies::Proxy;
 
 /// Describes RDS's and Aurora's resources to the region's network.
-pub struct DatabaseNetworkExposure;
+pub struct DatabaseNetworkHook;
 
-impl ServiceWithEndpoints for DatabaseNetworkExposure {
+impl ServiceWithEndpoints for DatabaseNetworkHook {
     fn keys(&self) -> Vec<String> {
         vec![
             key_of::<Instance>(""),
@@ -21,9 +21,9 @@ impl ServiceWithEndpoints for DatabaseNetworkExposure {
         ]
     }
 
-    fn exposures(&self, view: &View) -> Result<Vec<NetworkExposure>, CatalogError> {
+    fn exposures(&self, view: &View) -> Result<Vec<ResourceNetworkExposure>, CatalogError> {
         let (instances, clusters) = (view.table::<Instance>()?, view.table::<Cluster>()?);
-        let mut all: Vec<NetworkExposure> = instances.iter().map(of_instance).collect();
+        let mut all: Vec<ResourceNetworkExposure> = instances.iter().map(of_instance).collect();
         all.extend(clusters.iter().map(of_cluster));
         for proxy in view.table::<Proxy>()?.iter() {
             let target = proxy.record.group.database.as_deref().unwrap_or_default();
@@ -56,7 +56,9 @@ impl ServiceWithEndpoints for DatabaseNetworkExposure {
     }
 }
 
-fn of_instance(StoredRecord { id, record, .. }: &StoredRecord<Instance>) -> NetworkExposure {
+fn of_instance(
+    StoredRecord { id, record, .. }: &StoredRecord<Instance>,
+) -> ResourceNetworkExposure {
     let (topology, port) = (&record.topology, record.settings.port_asked);
     let nodes = topology.primary.iter().chain(topology.followers());
     let mut endpoints = vec![ExposedEndpoint {
@@ -75,17 +77,17 @@ fn of_instance(StoredRecord { id, record, .. }: &StoredRecord<Instance>) -> Netw
         None => "instance",
     };
     let members = topology.members.values();
-    NetworkExposure {
+    ResourceNetworkExposure {
         resource: format!("{kind}/{}", reported_name(id)),
         groups: record.settings.security_groups.clone(),
         endpoints,
         servers: members.filter_map(|member| member.address).collect(),
         is_changing_port: record.pending.endpoint.is_some(),
-        ..NetworkExposure::default()
+        ..ResourceNetworkExposure::default()
     }
 }
 
-fn of_cluster(StoredRecord { id, record, .. }: &StoredRecord<Cluster>) -> NetworkExposure {
+fn of_cluster(StoredRecord { id, record, .. }: &StoredRecord<Cluster>) -> ResourceNetworkExposure {
     let port = record.settings.port_asked;
     let mut readers: Vec<_> = record.readers().map(|(_, member)| member).collect();
     readers.sort_by_key(|member| member.promotion_tier);
@@ -102,7 +104,7 @@ fn of_cluster(StoredRecord { id, record, .. }: &StoredRecord<Cluster>) -> Networ
     let members = record.members.values();
     let own = members.clone();
     endpoints.extend(own.map(|it| ExposedEndpoint::new(it.endpoint, port, it.node.clone())));
-    NetworkExposure {
+    ResourceNetworkExposure {
         resource: format!("cluster/{id}"),
         groups: record.settings.security_groups.clone(),
         endpoints,
@@ -111,7 +113,7 @@ fn of_cluster(StoredRecord { id, record, .. }: &StoredRecord<Cluster>) -> Networ
             .flatten()
             .collect(),
         is_changing_port: record.pending.endpoint.is_some(),
-        ..NetworkExposure::default()
+        ..ResourceNetworkExposure::default()
     }
 }
 
@@ -119,11 +121,11 @@ fn of_cluster(StoredRecord { id, record, .. }: &StoredRecord<Cluster>) -> Networ
 fn of_proxy<'a>(
     StoredRecord { id, record, .. }: &'a StoredRecord<Proxy>,
     groups_of_database: &'a [String],
-) -> impl Iterator<Item = NetworkExposure> {
+) -> impl Iterator<Item = ResourceNetworkExposure> {
     record
         .endpoints
         .iter()
-        .map(move |(name, it)| NetworkExposure {
+        .map(move |(name, it)| ResourceNetworkExposure {
             resource: match name.as_str() {
                 Proxy::DEFAULT => format!("proxy/{id}"),
                 _ => format!("proxy-endpoint/{name}"),
@@ -131,7 +133,7 @@ fn of_proxy<'a>(
             groups: it.network.security_groups.clone(),
             fallback_groups: groups_of_database.to_vec(),
             endpoints: vec![ExposedEndpoint::new(it.at, record.family.port(), None)],
-            ..NetworkExposure::default()
+            ..ResourceNetworkExposure::default()
         })
 }
 

@@ -6,25 +6,26 @@ mod log_chains;
 
 use std::collections::BTreeSet;
 
-use quorate_backup::{LogFileSeries, PackedSnapshotManifest, cut_missing, end_chain};
+use quorate_backup::{ArchivedLogRun, PackedSnapshotManifest, cut_missing, end_chain};
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedBackup, BackupDamage, BackupObjects, CatalogDraft, CatalogError, DamageRemedy,
-    Endpoint, Record, RecoveryHooks, RecoveryPlan, RestoreProgress, StoredRecord, Txn, View,
-    is_object_of, key_of,
+    ArchivedBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy, DamageRemedy,
+    Endpoint, Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord, Txn,
+    View, is_object_of, key_of,
 };
 
 use crate::blue_green::{BlueGreenDeployment, BlueGreenStage};
 use crate::clusters::model::Cluster;
-use crate::clusters::multi_az::change_endpoints;
+use crate::clusters::multi_az_endpoints::change_endpoints;
 use crate::clusters::transitions::member_endpoint_id;
 use crate::decide::backup::{automated_of, bases_of, choose_restore, restorable_to};
-use crate::events::{ResourceOwner, instance_event};
+use crate::events::{RegionAccount, instance_event};
 use crate::model::{
-    CrossRegionFollower, CrossRegionSource, DesiredState, EngineParameters, Event, EventCategory,
-    HostEngineList, Instance, InstanceBackup, InstanceOperation, InstanceRestore, InstanceSettings,
-    InstanceStatus, InstanceTopology, MemberState, ParameterListRequest, Snapshot, SnapshotObject,
-    SnapshotStatus, SuspectLog, reported_name,
+    CopyLifecycleState, CrossRegionInstanceSource, DesiredInstanceState, Event, EventCategory,
+    HostEngineList, Instance, InstanceContinuousBackup, InstanceRestoreSource, InstanceSettings,
+    InstanceStatus, InstanceTopology, ParameterDiscoveryRequest, QueuedInstanceOperation,
+    RemoteFollowerRegistration, Snapshot, SnapshotObject, SnapshotStatus,
+    SupportedEngineParameters, SuspectLogFinding, reported_name,
 };
 use crate::offerings::major_of;
 use crate::proxies::{GatewayProxyReport, ProxyDrainRequest};
@@ -47,8 +48,8 @@ impl RecoveryHooks for InstanceDisasterRecovery {
     fn local_tables(&self) -> &'static [&'static str] {
         &[
             HostEngineList::TABLE,
-            ParameterListRequest::TABLE,
-            EngineParameters::TABLE,
+            ParameterDiscoveryRequest::TABLE,
+            SupportedEngineParameters::TABLE,
             Event::TABLE,
             ProxyDrainRequest::TABLE,
             GatewayProxyReport::TABLE,
@@ -56,17 +57,17 @@ impl RecoveryHooks for InstanceDisasterRecovery {
     }
 
     fn backup_tables(&self) -> &'static [&'static str] {
-        &[Snapshot::TABLE, InstanceBackup::TABLE]
+        &[Snapshot::TABLE, InstanceContinuousBackup::TABLE]
     }
 
-    fn redact_encrypted(&self, backups: &mut CatalogDraft) -> Result<(), CatalogError> {
+    fn redact_encrypted(&self, backups: &mut CatalogWorkingCopy) -> Result<(), CatalogError> {
         let redact = |settings: &mut InstanceSettings| {
             if settings.storage_encrypted {
                 settings.master_verifier = Default::default();
             }
         };
         backups.change_all(|snapshot: &mut Snapshot| redact(&mut snapshot.settings))?;
-        backups.change_all(|log: &mut InstanceBackup| {
+        backups.change_all(|log: &mut InstanceContinuousBackup| {
             log.retained
                 .iter_mut()
                 .for_each(|retained| redact(&mut retained.settings))
@@ -88,7 +89,7 @@ impl RecoveryHooks for InstanceDisasterRecovery {
                 .is_some())
     }
 
-    fn archived(&self, backups: &CatalogDraft) -> Result<Vec<ArchivedBackup>, CatalogError> {
+    fn archived(&self, backups: &CatalogWorkingCopy) -> Result<Vec<ArchivedBackup>, CatalogError> {
         let snapshots = backups.list::<Snapshot>()?;
         let row = |(snapshot, object, at): (&StoredRecord<Snapshot>, _, _)| {
             ArchivedBackup::snapshot(
@@ -100,7 +101,7 @@ impl RecoveryHooks for InstanceDisasterRecovery {
             )
         };
         let mut rows: Vec<_> = snapshots.iter().filter_map(usable).map(row).collect();
-        for log in backups.list::<InstanceBackup>()? {
+        for log in backups.list::<InstanceContinuousBackup>()? {
             let automated = automated_of(&snapshots, &log.id);
             if let Some((_, newest)) = automated
                 .iter()
@@ -131,9 +132,9 @@ impl RecoveryHooks for InstanceDisasterRecovery {
 
     fn receive(
         &self,
-        backups: &CatalogDraft,
+        backups: &CatalogWorkingCopy,
         id: &str,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
     ) -> Result<Option<String>, CatalogError> {
         let manual = |snapshot| Snapshot {
             automated: false,
@@ -143,8 +144,8 @@ impl RecoveryHooks for InstanceDisasterRecovery {
         Ok(snapshot.and_then(|snapshot| catalog.add(&id.replace("rds:", ""), &snapshot)))
     }
 
-    fn fork(&self, catalog: &mut CatalogDraft, _: UnixMillis) -> Result<(), CatalogError> {
-        for StoredRecord { id, mut record, .. } in catalog.list::<InstanceBackup>()? {
+    fn fork(&self, catalog: &mut CatalogWorkingCopy, _: UnixMillis) -> Result<(), CatalogError> {
+        for StoredRecord { id, mut record, .. } in catalog.list::<InstanceContinuousBackup>()? {
             let _was_open = end_chain(&mut record.chains, FORKED);
             record.restart_archiver();
             record.drop_checksums(&id);
@@ -163,12 +164,12 @@ impl RecoveryHooks for InstanceDisasterRecovery {
             catalog.apply(crate::clusters::transitions::change(stored, &cluster));
         }
         // Forget cross-region replicas: one may have more data than its restored source, and must not be rebuilt from it.
-        catalog.discard_if(|_: &CrossRegionFollower| true)
+        catalog.discard_if(|_: &RemoteFollowerRegistration| true)
     }
 
     fn lose(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         backup: &ArchivedBackup,
         missing: &BTreeSet<String>,
         _: UnixMillis,
@@ -176,7 +177,7 @@ impl RecoveryHooks for InstanceDisasterRecovery {
         if backup.name.is_some() {
             return Ok(Some(key_of::<Snapshot>(&backup.id)));
         }
-        if let Some(mut log) = catalog.read::<InstanceBackup>(&backup.id)? {
+        if let Some(mut log) = catalog.read::<InstanceContinuousBackup>(&backup.id)? {
             if cut_missing(&mut log.chains, missing) {
                 log.restart_archiver();
             }
@@ -187,7 +188,7 @@ impl RecoveryHooks for InstanceDisasterRecovery {
 
     fn mend(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         backup: &ArchivedBackup,
         damage: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
@@ -199,7 +200,7 @@ impl RecoveryHooks for InstanceDisasterRecovery {
         let Some(instance) = instances.iter().find(|it| it.record.resource_id == *id) else {
             return Ok(DamageRemedy::None);
         };
-        let owner = ResourceOwner {
+        let owner = RegionAccount {
             region: damage.region.clone(),
             account: damage.account.clone(),
         };
@@ -211,11 +212,11 @@ impl RecoveryHooks for InstanceDisasterRecovery {
             EventCategory::Backup,
         );
         catalog.put(&key, &event);
-        let Some(mut log) = catalog.read::<InstanceBackup>(id)? else {
+        let Some(mut log) = catalog.read::<InstanceContinuousBackup>(id)? else {
             return Ok(DamageRemedy::None);
         };
         let standby = log.suspect.and_then(|it| it.standby);
-        log.suspect = Some(SuspectLog {
+        log.suspect = Some(SuspectLogFinding {
             since: damage.at,
             standby,
         });
@@ -229,9 +230,9 @@ impl RecoveryHooks for InstanceDisasterRecovery {
 
     fn restore(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         now: UnixMillis,
-    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
+    ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         catalog.change_all(BlueGreenDeployment::abandon)?;
         let mut fates = Vec::new();
         for mut stored in catalog.list::<Instance>()? {
@@ -246,10 +247,10 @@ impl RecoveryHooks for InstanceDisasterRecovery {
 
     fn survive(
         &self,
-        catalog: &mut CatalogDraft,
+        catalog: &mut CatalogWorkingCopy,
         zone: &ZoneName,
         now: UnixMillis,
-    ) -> Result<Vec<RecoveryPlan>, CatalogError> {
+    ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         catalog.change_all(|deployment: &mut BlueGreenDeployment| {
             // Keep a blue/green deployment whose green side was opening to clients. The lost zones may have completed that
             // switchover, and the green side may have taken writes.
@@ -273,7 +274,7 @@ impl RecoveryHooks for InstanceDisasterRecovery {
                 .as_ref()
                 .is_some_and(|id| set_back.contains(&id))
             {
-                record.order = Some(InstanceOperation::Promote);
+                record.order = Some(QueuedInstanceOperation::Promote);
                 "its copy, which is promoted: it may have more than its source"
             } else if is_complete {
                 "its copy: nothing is lost"
@@ -282,17 +283,21 @@ impl RecoveryHooks for InstanceDisasterRecovery {
                 "a standby that was NOT IN SYNC: a restore to a point in time may have more"
             };
             replace(catalog, stored, &record)?;
-            fates.push(RecoveryPlan::new(&stored.id, source));
+            fates.push(ResourceRecoveryPlan::new(&stored.id, source));
         }
         Ok(fates)
     }
 
-    fn progress(&self, catalog: &CatalogDraft, id: &str) -> Result<RestoreProgress, CatalogError> {
+    fn progress(
+        &self,
+        catalog: &CatalogWorkingCopy,
+        id: &str,
+    ) -> Result<ResourceRestoreStage, CatalogError> {
         let Some(instance) = catalog.read::<Instance>(id)? else {
-            return Ok(RestoreProgress::Failed(None));
+            return Ok(ResourceRestoreStage::Failed(None));
         };
         let is_far = catalog
-            .read::<CrossRegionSource>(&instance.resource_id)?
+            .read::<CrossRegionInstanceSource>(&instance.resource_id)?
             .is_some();
         let source = instance
             .source
@@ -302,22 +307,22 @@ impl RecoveryHooks for InstanceDisasterRecovery {
         let settings = &instance.settings;
         Ok(match (instance.status, source.transpose()?) {
             (InstanceStatus::Failed | InstanceStatus::IncompatibleParameters, _) => {
-                RestoreProgress::Failed(instance.status_detail)
+                ResourceRestoreStage::Failed(instance.status_detail)
             }
-            (_, Some(RestoreProgress::Failed(_))) => {
-                RestoreProgress::Failed(Some(String::from("its source has failed")))
+            (_, Some(ResourceRestoreStage::Failed(_))) => {
+                ResourceRestoreStage::Failed(Some(String::from("its source has failed")))
             }
-            _ if instance.topology.primary.is_none() => RestoreProgress::Unplaced(format!(
+            _ if instance.topology.primary.is_none() => ResourceRestoreStage::Unplaced(format!(
                 "{} {}",
                 settings.engine, settings.engine_version
             )),
             (InstanceStatus::Creating, source)
-                if source == Some(RestoreProgress::Later) || is_far =>
+                if source == Some(ResourceRestoreStage::Later) || is_far =>
             {
-                RestoreProgress::Later
+                ResourceRestoreStage::Later
             }
-            (InstanceStatus::Creating, _) => RestoreProgress::UnderWay,
-            _ => RestoreProgress::Back,
+            (InstanceStatus::Creating, _) => ResourceRestoreStage::UnderWay,
+            _ => ResourceRestoreStage::Back,
         })
     }
 }
@@ -350,7 +355,12 @@ fn keep_zone(topology: &mut InstanceTopology, zone: &ZoneName, now: UnixMillis) 
     let primary = topology.primary.clone()?;
     let mut is_complete = primary.zone() == *zone;
     if !is_complete {
-        let has_data = |state| matches!(state, MemberState::Running | MemberState::Stopped);
+        let has_data = |state| {
+            matches!(
+                state,
+                CopyLifecycleState::Running | CopyLifecycleState::Stopped
+            )
+        };
         let mut members = topology.members.iter();
         let (successor, _) =
             members.find(|(node, member)| node.zone() == *zone && has_data(member.state))?;
@@ -372,13 +382,13 @@ fn keep_zone(topology: &mut InstanceTopology, zone: &ZoneName, now: UnixMillis) 
 /// Chooses the restore of a DB instance that loses the least data, from its snapshots and archived log. Returns it with its point
 /// in time.
 fn latest(
-    catalog: &CatalogDraft,
+    catalog: &CatalogWorkingCopy,
     resource_id: &str,
     now: UnixMillis,
-) -> Result<Option<(UnixMillis, InstanceRestore)>, CatalogError> {
+) -> Result<Option<(UnixMillis, InstanceRestoreSource)>, CatalogError> {
     let mut snapshots = catalog.list::<Snapshot>()?;
     snapshots.retain(|snapshot| snapshot.record.instance_resource_id == resource_id);
-    let log: InstanceBackup = catalog.read(resource_id)?.unwrap_or_default();
+    let log: InstanceContinuousBackup = catalog.read(resource_id)?.unwrap_or_default();
     let automated = automated_of(&snapshots, resource_id);
     let end = restorable_to(&log, &automated, ANY_AGE_DAYS, now).pop();
     let through_log = choose_restore(resource_id, &log, &automated, ANY_AGE_DAYS, None, now);
@@ -390,7 +400,7 @@ fn latest(
             let object = object.clone();
             (
                 at,
-                InstanceRestore {
+                InstanceRestoreSource {
                     snapshot,
                     object,
                     log: None,
@@ -403,10 +413,10 @@ fn latest(
 
 /// Schedules an instance to be recreated from its latest backup. None for one that was being deleted.
 fn recreate_from_backup(
-    catalog: &mut CatalogDraft,
+    catalog: &mut CatalogWorkingCopy,
     stored: &StoredRecord<Instance>,
     now: UnixMillis,
-) -> Result<Option<RecoveryPlan>, CatalogError> {
+) -> Result<Option<ResourceRecoveryPlan>, CatalogError> {
     let old = stored.record.clone();
     let mut record = Instance {
         pending: old.pending,
@@ -418,7 +428,7 @@ fn recreate_from_backup(
         ..Instance::new(old.resource_id, old.created_at, old.settings, old.endpoint)
     };
     record.topology.last_incarnation = old.topology.last_incarnation;
-    if old.desired == DesiredState::Deleted {
+    if old.desired == DesiredInstanceState::Deleted {
         (record.desired, record.status) = (old.desired, old.status);
         return replace(catalog, stored, &record).map(|()| None);
     }
@@ -428,18 +438,18 @@ fn recreate_from_backup(
     catalog.discard_if(|snapshot: &Snapshot| {
         snapshot.instance_resource_id == id && snapshot.object.is_none()
     })?;
-    if let Some(log) = catalog.read::<InstanceBackup>(&id)? {
+    if let Some(log) = catalog.read::<InstanceContinuousBackup>(&id)? {
         // Reset the backup's log archiver: the old one has a higher epoch than the restored primary, and would lock the new one
         // out.
         catalog.put(
             &id,
-            &InstanceBackup {
+            &InstanceContinuousBackup {
                 archiver: None,
                 ..log
             },
         );
     }
-    let mut fate = RecoveryPlan::new(&stored.id, RecoveryPlan::EMPTY);
+    let mut fate = ResourceRecoveryPlan::new(&stored.id, ResourceRecoveryPlan::EMPTY);
     let (as_of, restore) = latest(catalog, &id, now)?.unzip();
     if let Some(source) = &record.source {
         fate.source = format!("a new copy of {source}");
@@ -458,7 +468,7 @@ fn recreate_from_backup(
             fate.source += " and its log";
             fate.objects
                 .names
-                .extend(log.runs.iter().flat_map(LogFileSeries::names));
+                .extend(log.runs.iter().flat_map(ArchivedLogRun::names));
         }
         record.restore = Some(restore);
     }
@@ -467,7 +477,7 @@ fn recreate_from_backup(
 
 /// Writes an instance, and closes its endpoint unless the same primary serves.
 pub(crate) fn replace(
-    catalog: &mut CatalogDraft,
+    catalog: &mut CatalogWorkingCopy,
     old: &StoredRecord<Instance>,
     new: &Instance,
 ) -> Result<(), CatalogError> {

@@ -13,7 +13,9 @@ use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
 use quorate_archive::{Archive, ArchiveError, ObjectName};
-use quorate_backup::{ChunkPacker, ChunkUnpacker, FullPack, PACK_BYTES, PackedSnapshotManifest};
+use quorate_backup::{
+    ChunkPacker, ChunkUnpacker, CompletedChunkPack, PACK_BYTES, PackedSnapshotManifest,
+};
 use quorate_base::UnixMillis;
 
 use crate::model::SnapshotObject;
@@ -43,7 +45,7 @@ impl SnapshotPackError {
 }
 
 /// Groups file chunks into packs, and passes each full pack on for upload.
-pub type SnapshotPacker = ChunkPacker<Box<dyn FnMut(FullPack) -> io::Result<()> + Send>>;
+pub type SnapshotPacker = ChunkPacker<Box<dyn FnMut(CompletedChunkPack) -> io::Result<()> + Send>>;
 
 /// Uploads the files that `fill` adds, as archive objects (packs) whose names begin with `stem`. Chunks that the snapshot `earlier`
 /// has are not stored again; with `true` beside it, only once their packs were verified. The new snapshot is complete once its manifest is stored too.
@@ -54,7 +56,7 @@ pub async fn store_packs(
     fill: impl FnOnce(&mut SnapshotPacker) -> io::Result<()> + Send + 'static,
 ) -> Result<PackedSnapshotManifest, SnapshotPackError> {
     let now = UnixMillis::now();
-    let (sender, mut full) = mpsc::channel::<FullPack>(1);
+    let (sender, mut full) = mpsc::channel::<CompletedChunkPack>(1);
     let hand_on = move |pack| {
         sender
             .blocking_send(pack)

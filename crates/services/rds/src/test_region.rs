@@ -6,7 +6,7 @@ use quorate_control::{Catalog, Txn};
 use crate::clusters::fixture::node;
 use crate::controller::ControllerInputs;
 use crate::fixture::{host, make_available, poll_catalog};
-use crate::model::{Instance, InstanceSettings, StorageState, resource_id};
+use crate::model::{Instance, InstanceSettings, StorageLimitState, resource_id};
 
 /// An available Single-AZ instance of PostgreSQL 15.18, with 20 GiB.
 pub(crate) fn available_instance() -> Instance {
@@ -26,7 +26,7 @@ pub(crate) fn available_instance() -> Instance {
         ..InstanceSettings::default()
     };
     let mut instance = Instance {
-        storage: StorageState::of_new(),
+        storage: StorageLimitState::of_new(),
         ..Instance::new(resource_id("db"), UnixMillis::now(), settings, 5432.into())
     };
     make_available(&mut instance);

@@ -22,14 +22,14 @@ pub struct WithheldParameters {
     names: BTreeSet<String>,
     /// Why the engine exited when it was started with all parameters.
     reason: String,
-    search: BadParameterSearch,
+    search: BadParameterSearchState,
 }
 
 #[derive(Debug, Default)]
-enum BadParameterSearch {
+enum BadParameterSearchState {
     #[default]
     NotBegun,
-    Runs(SuspectParameters),
+    Runs(ActiveParameterSearch),
     Found,
 }
 
@@ -75,27 +75,27 @@ impl WithheldParameters {
         if matches!(error, EngineError::Parameter { parameter, .. } if parameter == LOGICAL_REPLICATION)
             && self.names.insert(LOGICAL_REPLICATION.to_owned())
         {
-            if !matches!(self.search, BadParameterSearch::Runs(_)) {
+            if !matches!(self.search, BadParameterSearchState::Runs(_)) {
                 self.reason = error.reason();
-                self.search = BadParameterSearch::Runs(SuspectParameters::of(group));
+                self.search = BadParameterSearchState::Runs(ActiveParameterSearch::of(group));
             }
             return true;
         }
         match &mut self.search {
             // The engine fails even without the suspected parameters. Search afresh at the next start, since the failure may have
             // another, transient cause.
-            BadParameterSearch::Found => self.give_up(),
+            BadParameterSearchState::Found => self.give_up(),
             _ if !is_refusal => self.give_up(),
             // Retry with all parameters first: if the engine was merely killed while starting, any parameter left out would get
             // the blame.
-            BadParameterSearch::NotBegun => {
-                let suspects = SuspectParameters::of(group);
+            BadParameterSearchState::NotBegun => {
+                let suspects = ActiveParameterSearch::of(group);
                 let has_any = !suspects.settings.is_empty();
                 self.reason = error.reason();
-                self.search = BadParameterSearch::Runs(suspects);
+                self.search = BadParameterSearchState::Runs(suspects);
                 has_any
             }
-            BadParameterSearch::Runs(suspects) => {
+            BadParameterSearchState::Runs(suspects) => {
                 let Some(names) = suspects.next(&error.to_string()) else {
                     return self.give_up();
                 };
@@ -123,8 +123,8 @@ impl WithheldParameters {
             return false;
         }
         matches!(
-            std::mem::replace(&mut self.search, BadParameterSearch::Found),
-            BadParameterSearch::Runs(_)
+            std::mem::replace(&mut self.search, BadParameterSearchState::Found),
+            BadParameterSearchState::Runs(_)
         )
     }
 
@@ -156,7 +156,7 @@ impl ParameterGroup {
 }
 
 #[derive(Debug)]
-struct SuspectParameters {
+struct ActiveParameterSearch {
     /// The values that the group sets, by name.
     settings: BTreeMap<String, String>,
     /// The parameters that the engine's error output has named so far.
@@ -165,8 +165,8 @@ struct SuspectParameters {
     tried: BTreeSet<BTreeSet<String>>,
 }
 
-impl SuspectParameters {
-    fn of(group: Option<&ParameterGroup>) -> SuspectParameters {
+impl ActiveParameterSearch {
+    fn of(group: Option<&ParameterGroup>) -> ActiveParameterSearch {
         let settings = group.into_iter().flat_map(|group| &group.settings);
         // Without its recovery target, a replica would apply what its user wants to keep out.
         let never = [
@@ -179,7 +179,7 @@ impl SuspectParameters {
         let settings: BTreeMap<String, String> = settings
             .filter_map(|(name, setting)| Some((name.clone(), setting.effective()?.to_owned())))
             .collect();
-        SuspectParameters {
+        ActiveParameterSearch {
             settings,
             named: BTreeSet::new(),
             tried: BTreeSet::new(),
@@ -230,7 +230,7 @@ mod tests {
             ("shared_buffers", "999999999"),
             ("shared_preload_libraries", "auto_explain, pgaudit"),
         ];
-        let mut suspects = SuspectParameters::of(Some(&ParameterGroup {
+        let mut suspects = ActiveParameterSearch::of(Some(&ParameterGroup {
             family: String::from("postgres15"),
             description: String::new(),
             settings: settings

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use http::{Request, Response, StatusCode, header::HOST};
 use quorate_base::{AccountId, BoxedFuture, RegionName};
 use quorate_wire::client::{from_xml, text};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::AuthenticatedApiCall;
 use quorate_wire::sigv4::session_token;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -16,7 +16,7 @@ use crate::protocol::encode;
 
 /// The identity under which background work calls AWS APIs after the original call has returned. It holds no secret key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CallerIdentity {
+pub struct DelegatedIdentity {
     /// The id of the access key under which the background work calls APIs.
     pub access_key: String,
     /// The session token, if the access key is a temporary one.
@@ -38,11 +38,11 @@ pub struct CallerIdentity {
     pub sets_system_tags: bool,
 }
 
-impl CallerIdentity {
+impl DelegatedIdentity {
     /// The actor for work that `service` does on behalf of this call's caller.
     #[must_use]
-    pub fn of(call: &VerifiedCall, service: &str) -> CallerIdentity {
-        CallerIdentity {
+    pub fn of(call: &AuthenticatedApiCall, service: &str) -> DelegatedIdentity {
+        DelegatedIdentity {
             access_key: call.access_key.clone(),
             token: session_token(&call.target, &call.headers),
             role: None,
@@ -59,39 +59,39 @@ impl CallerIdentity {
     }
 
     /// The actor for a service that assumes `role`, for work that its caller was already authorized for.
-    pub fn of_role(role: &str, service: &str, source: String) -> CallerIdentity {
-        CallerIdentity {
+    pub fn of_role(role: &str, service: &str, source: String) -> DelegatedIdentity {
+        DelegatedIdentity {
             access_key: service.to_owned(),
             role: Some(role.to_owned()),
             is_role_only: true,
             source,
             via: Some(service.to_owned()),
-            ..CallerIdentity::default()
+            ..DelegatedIdentity::default()
         }
     }
 
     /// The actor for a service that sets its own tags, which takes no permission.
     #[must_use]
-    pub fn setting_system_tags(access_key: &str) -> CallerIdentity {
-        CallerIdentity {
+    pub fn setting_system_tags(access_key: &str) -> DelegatedIdentity {
+        DelegatedIdentity {
             sets_system_tags: true,
-            ..CallerIdentity::authorized(access_key)
+            ..DelegatedIdentity::authorized(access_key)
         }
     }
 
     /// The actor for work that was authorized beforehand. The key only selects its own tables in test mode.
     #[must_use]
-    pub fn authorized(access_key: &str) -> CallerIdentity {
-        CallerIdentity {
+    pub fn authorized(access_key: &str) -> DelegatedIdentity {
+        DelegatedIdentity {
             access_key: access_key.to_owned(),
-            ..CallerIdentity::default()
+            ..DelegatedIdentity::default()
         }
     }
 }
 
 /// Whether a call goes to Quorate or to the forwarded endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CallDestination {
+pub enum CallRouting {
     /// The call goes wherever a client's call would go: to Quorate or to the external endpoint.
     Public,
     /// The call goes to Quorate's own service.
@@ -108,11 +108,11 @@ pub trait ApiTransport: Send + Sync {
     /// Authorizes and makes one call.
     fn send<'a>(
         &'a self,
-        actor: &'a CallerIdentity,
-        route: CallDestination,
+        actor: &'a DelegatedIdentity,
+        route: CallRouting,
         service: &'a str,
-        call: VerifiedCall,
-    ) -> BoxedFuture<'a, Result<Response<Bytes>, FrontDoorError>>;
+        call: AuthenticatedApiCall,
+    ) -> BoxedFuture<'a, Result<Response<Bytes>, ApiListenerError>>;
 }
 
 /// An error response from an AWS API call.
@@ -168,8 +168,8 @@ impl ApiError {
     }
 }
 
-impl From<FrontDoorError> for ApiError {
-    fn from(error: FrontDoorError) -> ApiError {
+impl From<ApiListenerError> for ApiError {
+    fn from(error: ApiListenerError) -> ApiError {
         ApiError {
             status: error.status,
             code: error.code.to_owned(),
@@ -188,19 +188,19 @@ fn tree(body: &[u8]) -> Value {
 /// A client for one region's AWS APIs, which calls them under one identity.
 #[derive(Clone)]
 #[allow(missing_docs, reason = "the fields have their types' names")]
-pub struct Client {
+pub struct RegionApiClient {
     pub endpoints: Arc<dyn ApiTransport>,
     pub region: RegionName,
     pub account: AccountId,
-    pub actor: CallerIdentity,
-    pub route: CallDestination,
+    pub actor: DelegatedIdentity,
+    pub route: CallRouting,
 }
 
-impl Client {
+impl RegionApiClient {
     /// A client for the same APIs that calls them under another identity.
     #[must_use]
-    pub fn acting_as(&self, actor: CallerIdentity) -> Client {
-        Client {
+    pub fn acting_as(&self, actor: DelegatedIdentity) -> RegionApiClient {
+        RegionApiClient {
             actor,
             ..self.clone()
         }
@@ -208,8 +208,8 @@ impl Client {
 
     /// A client with the same identity, whose calls go to Quorate or to the external endpoint as `route` says.
     #[must_use]
-    pub fn routed(&self, route: CallDestination) -> Client {
-        Client {
+    pub fn routed(&self, route: CallRouting) -> RegionApiClient {
+        RegionApiClient {
             route,
             ..self.clone()
         }
@@ -241,7 +241,7 @@ impl Client {
         request: http::Result<Request<String>>,
     ) -> Result<Response<Bytes>, ApiError> {
         let (mut parts, body) = request
-            .map_err(|error| quorate_wire::access::unreadable("ValidationError", error))?
+            .map_err(|error| quorate_wire::call_permissions::unreadable("ValidationError", error))?
             .into_parts();
         parts.headers.extend(
             self.actor
@@ -249,7 +249,7 @@ impl Client {
                 .as_ref()
                 .and_then(|host| Some((HOST, host.parse().ok()?))),
         );
-        let call = VerifiedCall {
+        let call = AuthenticatedApiCall {
             region: self.region.clone(),
             account: self.account.clone(),
             access_key: self.actor.access_key.clone(),

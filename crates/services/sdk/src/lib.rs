@@ -3,11 +3,11 @@
 //! Must not know any resource.
 
 mod client;
-mod jobs;
+mod leased_jobs;
 mod protocol;
 
-pub use client::{ApiError, ApiTransport, CallDestination, CallerIdentity, Client};
-pub use jobs::{LeasedJobs, run_jobs};
+pub use client::{ApiError, ApiTransport, CallRouting, DelegatedIdentity, RegionApiClient};
+pub use leased_jobs::{LeasedJobs, run_jobs};
 pub use protocol::{LAMBDA_ROUTES, encode_segment};
 
 pub use quorate_base::new_uuid;

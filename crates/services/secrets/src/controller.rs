@@ -3,20 +3,24 @@
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Controller, NodeRoster, PlannedChange, Txn, View};
+use quorate_control::{CatalogError, Controller, NodeRoster, PlannedCatalogChange, Txn, View};
 use quorate_kms::UnusableKeyRecord;
 
 use crate::api::UserSecret;
-use crate::databases::DatabaseLookup;
-use crate::managed::{MasterUserSecret, name_of};
+use crate::master_user_secret::{MasterUserSecret, name_of};
+use crate::owning_databases::OwningDatabaseHook;
 
 const POLL_EVERY: Duration = Duration::from_secs(60);
 
 /// The controller of one region's secrets.
-pub struct SecretsController(pub &'static dyn DatabaseLookup);
+pub struct SecretsController(pub &'static dyn OwningDatabaseHook);
 
 impl Controller for SecretsController {
-    fn plans(&mut self, view: &View, _: NodeRoster) -> Result<Vec<PlannedChange>, CatalogError> {
+    fn plans(
+        &mut self,
+        view: &View,
+        _: NodeRoster,
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         self.due(view, UnixMillis::now())
     }
 
@@ -30,10 +34,14 @@ impl SecretsController {
     ///
     /// # Errors
     /// When the catalog's records cannot be read.
-    pub fn due(&self, view: &View, now: UnixMillis) -> Result<Vec<PlannedChange>, CatalogError> {
+    pub fn due(
+        &self,
+        view: &View,
+        now: UnixMillis,
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let deleted =
             view.select(|secret: &UserSecret| secret.goes_at.is_some_and(|at| at <= now))?;
-        let mut plans = Vec::from_iter(deleted.iter().map(|stored| PlannedChange {
+        let mut plans = Vec::from_iter(deleted.iter().map(|stored| PlannedCatalogChange {
             txn: Txn::new().remove(stored),
             what: format!("secret {}: its recovery window is over", stored.id),
         }));
@@ -54,7 +62,7 @@ impl SecretsController {
                 let order = self
                     .0
                     .set_password(view, &secret.id, &rotated.current.password)?;
-                plans.extend(order.map(|txn| PlannedChange {
+                plans.extend(order.map(|txn| PlannedCatalogChange {
                     txn: txn.replace(&secret, &rotated),
                     what: format!("{}: scheduled password rotation", name_of(&secret.id)),
                 }));

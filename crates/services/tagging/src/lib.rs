@@ -3,7 +3,7 @@
 //! Must not know other services' records: it calls their APIs.
 
 mod model;
-mod resources;
 mod service;
+mod taggable_services;
 
 pub use service::TaggingService;

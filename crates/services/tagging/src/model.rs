@@ -9,18 +9,18 @@ quorate_wire::operations! {
     GetTagValues: Read [Key PaginationToken] [];
 }
 
-use quorate_wire::frame::Member;
+use quorate_wire::framework::TrackedParameter;
 
 #[rustfmt::skip]
 pub struct Input {
-    pub(crate) key: Member<String>,
-    pub(crate) pagination_token: Member<String>,
-    pub(crate) resource_arn_list: Member<Vec<String>>,
-    pub(crate) resource_type_filters: Member<Vec<String>>,
-    pub(crate) resources_per_page: Member<i64>,
-    pub(crate) tag_filters: Member<Vec<serde_json::Value>>,
-    pub(crate) tag_keys: Member<Vec<String>>,
-    pub(crate) tags: Member<quorate_wire::frame::TagList>,
+    pub(crate) key: TrackedParameter<String>,
+    pub(crate) pagination_token: TrackedParameter<String>,
+    pub(crate) resource_arn_list: TrackedParameter<Vec<String>>,
+    pub(crate) resource_type_filters: TrackedParameter<Vec<String>>,
+    pub(crate) resources_per_page: TrackedParameter<i64>,
+    pub(crate) tag_filters: TrackedParameter<Vec<serde_json::Value>>,
+    pub(crate) tag_keys: TrackedParameter<Vec<String>>,
+    pub(crate) tags: TrackedParameter<quorate_wire::framework::TagList>,
 }
 
 quorate_wire::input! {

@@ -3,36 +3,36 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_sdk::{ApiError, CallDestination, CallerIdentity, Client};
-use quorate_wire::access::{RequiredPermission, condition_keys};
+use quorate_sdk::{ApiError, CallRouting, DelegatedIdentity, RegionApiClient};
+use quorate_wire::call_permissions::{RequiredPermission, condition_keys};
 use quorate_wire::client::{text, texts};
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, Pager, ParsedCall,
-    Reply, TagChange, TagMap, require,
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
+    ParsedOperationCall, ServiceProtocol, TagChange, TagMap, TokenPageRequest, require,
 };
-use quorate_wire::model::Operations;
+use quorate_wire::model::OperationEnum;
 use serde_json::{Value, json};
 
 use crate::model::{Input, Op};
-use crate::resources::{API, SOURCES, forwarded};
+use crate::taggable_services::{API, SOURCES, forwarded};
 
 const CHANGED_MAX: usize = 20;
 
 /// The service, with a client for each region that this gateway serves.
-pub struct TaggingService(pub Vec<Client>);
+pub struct TaggingService(pub Vec<RegionApiClient>);
 
 quorate_wire::into_service!(TaggingService);
 
-impl FrameworkApi for TaggingService {
+impl FrameworkServiceSpec for TaggingService {
     const SIGNING_NAME: &'static str = "tagging";
-    const FORMAT: ApiFormat = ApiFormat::Json11;
+    const FORMAT: ServiceProtocol = ServiceProtocol::Json11;
     const CODES: ErrorCodeTable = ErrorCodeTable::with_invalid("InvalidParameterException");
     type Op = Op;
     type Input = Input;
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let Input { tags, tag_keys, .. } = &parsed.input;
         let need = RequiredPermission::new(format!("tag:{}", parsed.operation.name()), "*");
@@ -44,9 +44,9 @@ impl FrameworkApi for TaggingService {
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
-        let ParsedCall {
+        let ParsedOperationCall {
             call,
             input,
             operation,
@@ -60,17 +60,22 @@ impl FrameworkApi for TaggingService {
                 ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region))
             })?;
         if matches!(operation, Op::TagResources | Op::UntagResources) {
-            return change(client, CallerIdentity::of(call, "tag"), *operation, input)
-                .await
-                .map(OperationOutput::Json);
+            return change(
+                client,
+                DelegatedIdentity::of(call, "tag"),
+                *operation,
+                input,
+            )
+            .await
+            .map(OperationOutput::Json);
         }
-        let pager = Pager::new(
+        let pager = TokenPageRequest::new(
             input.resources_per_page.within(1..=100)?.unwrap_or(100),
             &input.pagination_token,
         )?;
         let client = client
-            .acting_as(CallerIdentity::authorized(&call.access_key))
-            .routed(CallDestination::Own);
+            .acting_as(DelegatedIdentity::authorized(&call.access_key))
+            .routed(CallRouting::Own);
         let all = find(&client, input)
             .await
             .map_err(|error| ApiCallError::Unavailable(error.to_string()))?;
@@ -110,7 +115,10 @@ fn resource_view(arn: &str, tags: &TagMap) -> Value {
     json!({ "ResourceARN": arn, "Tags": Vec::from_iter(tags) })
 }
 
-async fn find(client: &Client, input: &Input) -> Result<BTreeMap<String, TagMap>, ApiError> {
+async fn find(
+    client: &RegionApiClient,
+    input: &Input,
+) -> Result<BTreeMap<String, TagMap>, ApiError> {
     let types = input.resource_type_filters.items();
     let mut all = if client.endpoints.forwards("tagging") {
         forwarded(client, types).await?
@@ -148,7 +156,12 @@ async fn find(client: &Client, input: &Input) -> Result<BTreeMap<String, TagMap>
     Ok(all)
 }
 
-async fn change(client: &Client, actor: CallerIdentity, operation: Op, input: &Input) -> Reply {
+async fn change(
+    client: &RegionApiClient,
+    actor: DelegatedIdentity,
+    operation: Op,
+    input: &Input,
+) -> OperationResult {
     let arns = input.resource_arn_list.required()?;
     require(arns.len() <= CHANGED_MAX, || {
         format!("ResourceARNList has at most {CHANGED_MAX} ARNs.")
@@ -169,7 +182,7 @@ async fn change(client: &Client, actor: CallerIdentity, operation: Op, input: &I
             None => {
                 let members = json!({ "ResourceARNList": [arn], "Tags": added, "TagKeys": input.tag_keys.items() });
                 client
-                    .routed(CallDestination::Forwarded)
+                    .routed(CallRouting::Forwarded)
                     .call(API, operation.name(), &members)
                     .await
             }

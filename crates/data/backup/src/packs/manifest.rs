@@ -23,7 +23,7 @@ const SHARED_FOR_MS: u64 = 7 * 24 * 3_600_000;
 pub struct PackedSnapshotManifest {
     /// The folders' relative paths.
     pub(super) folders: Vec<String>,
-    pub(super) files: Vec<ManifestFile>,
+    pub(super) files: Vec<ManifestFileEntry>,
     pub(super) chunks: Vec<FileChunk>,
     pub(super) packs: Vec<ChunkPack>,
     #[serde(skip)]
@@ -31,7 +31,7 @@ pub struct PackedSnapshotManifest {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct ManifestFile {
+pub(super) struct ManifestFileEntry {
     pub(super) path: String,
     /// The file's chunks in order, as indexes into the manifest's `chunks`.
     pub(super) chunks: Vec<usize>,

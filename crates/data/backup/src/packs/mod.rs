@@ -13,7 +13,7 @@ mod unpacker;
 
 pub(crate) use manifest::is_within;
 pub use manifest::{ChunkPack, PackedSnapshotManifest};
-pub use packer::{ChunkPacker, FullPack, PACK_BYTES};
+pub use packer::{ChunkPacker, CompletedChunkPack, PACK_BYTES};
 pub use unpacker::ChunkUnpacker;
 
 #[cfg(test)]

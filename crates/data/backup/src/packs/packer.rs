@@ -9,7 +9,9 @@ use sha2::{Digest, Sha256};
 
 use quorate_base::UnixMillis;
 
-use super::manifest::{CHUNK_BYTES, ChunkPack, FileChunk, ManifestFile, PackedSnapshotManifest};
+use super::manifest::{
+    CHUNK_BYTES, ChunkPack, FileChunk, ManifestFileEntry, PackedSnapshotManifest,
+};
 use crate::read_ahead::ReadAhead;
 
 /// The size at which a pack, an archive object of file chunks, is full.
@@ -17,7 +19,7 @@ pub const PACK_BYTES: usize = 64 << 20;
 
 /// A completed object of file chunks, ready for upload to the archive.
 #[derive(Debug)]
-pub struct FullPack {
+pub struct CompletedChunkPack {
     /// The object's name in the archive.
     pub name: String,
     /// The content of the archive object that holds the file chunks.
@@ -42,7 +44,7 @@ pub struct ChunkPacker<S> {
     compressor: zstd::bulk::Compressor<'static>,
 }
 
-impl<S: FnMut(FullPack) -> io::Result<()>> ChunkPacker<S> {
+impl<S: FnMut(CompletedChunkPack) -> io::Result<()>> ChunkPacker<S> {
     /// Starts a snapshot. Chunks are grouped into objects (packs) of about `pack_bytes`, and each is passed to `store` under a name
     /// that begins with `stem`.
     ///
@@ -167,7 +169,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> ChunkPacker<S> {
             bytes.clear();
         }
         let path = relative(path)?;
-        self.manifest.files.push(ManifestFile { path, chunks });
+        self.manifest.files.push(ManifestFileEntry { path, chunks });
         Ok(())
     }
 
@@ -228,7 +230,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> ChunkPacker<S> {
         let pack = &mut self.manifest.packs[index];
         pack.bytes = bytes.len() as u64;
         let name = pack.name.clone();
-        (self.store)(FullPack { name, bytes })
+        (self.store)(CompletedChunkPack { name, bytes })
     }
 }
 

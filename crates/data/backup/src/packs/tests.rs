@@ -53,7 +53,7 @@ impl SnapshotFixture {
     ) -> PackedSnapshotManifest {
         let data = self.data();
         let now = UnixMillis(day * DAY_MS);
-        let store = |pack: FullPack| {
+        let store = |pack: CompletedChunkPack| {
             assert_eq!(self.archive.insert(pack.name, pack.bytes), None);
             Ok(())
         };
@@ -138,7 +138,7 @@ fn a_tar_gives_what_its_folder_gives() {
     tar.append_path_with_name(world.data().join("nothing"), "twin")
         .unwrap();
     tar.append_dir_all(".", world.data()).unwrap();
-    let store = |pack: FullPack| {
+    let store = |pack: CompletedChunkPack| {
         world.archive.insert(pack.name, pack.bytes);
         Ok(())
     };

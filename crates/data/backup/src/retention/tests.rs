@@ -4,8 +4,8 @@ use super::*;
 
 const NOW: UnixMillis = UnixMillis(1_000 * DAY_MS);
 
-fn run(folder: &str, after: u64, end: u64) -> LogFileSeries<u64> {
-    LogFileSeries {
+fn run(folder: &str, after: u64, end: u64) -> ArchivedLogRun<u64> {
+    ArchivedLogRun {
         folder: folder.to_owned(),
         after,
         end,
@@ -14,7 +14,7 @@ fn run(folder: &str, after: u64, end: u64) -> LogFileSeries<u64> {
 }
 
 /// Builds a contiguous range of archived log from `since` to `until`, in hours before now.
-fn chain(since: u64, until: u64, runs: &[LogFileSeries<u64>], ended: bool) -> LogChain<u64> {
+fn chain(since: u64, until: u64, runs: &[ArchivedLogRun<u64>], ended: bool) -> LogChain<u64> {
     LogChain {
         since: ago(since),
         until: ago(until),

@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 
 use super::DiscoveryNodes;
 use super::replies::MemcachedReplyParser;
-use super::requests::{MemcachedRequestParser, PendingQuery};
+use super::requests::{MemcachedRequestParser, TrackedMemcachedRequest};
 use crate::ecpu_meter::EcpuMeter;
 
 /// Bytes that one read takes at most.
@@ -52,7 +52,7 @@ pub(crate) async fn relay_metered(
 async fn ask(
     mut client: impl AsyncRead + Unpin,
     mut node: impl AsyncWrite + Unpin,
-    pending: &Mutex<VecDeque<PendingQuery>>,
+    pending: &Mutex<VecDeque<TrackedMemcachedRequest>>,
     count: &AtomicU64,
     meter: Option<&EcpuMeter>,
 ) -> io::Result<()> {
@@ -89,7 +89,7 @@ async fn ask(
 async fn reply(
     mut node: impl AsyncRead + Unpin,
     mut client: impl AsyncWrite + Unpin,
-    pending: &Mutex<VecDeque<PendingQuery>>,
+    pending: &Mutex<VecDeque<TrackedMemcachedRequest>>,
     nodes: impl Fn() -> Option<DiscoveryNodes>,
     count: &AtomicU64,
     meter: Option<&EcpuMeter>,

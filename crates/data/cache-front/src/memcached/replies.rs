@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::DiscoveryNodes;
-use super::requests::{PendingQuery, number, words};
+use super::requests::{TrackedMemcachedRequest, number, words};
 use crate::ecpu_meter::ECPU_BYTES;
 
 /// The longest reply line that is parsed. Longer lines pass through unchanged.
@@ -31,7 +31,7 @@ impl MemcachedReplyParser {
         &mut self,
         mut bytes: &[u8],
         out: &mut Vec<u8>,
-        pending: &mut VecDeque<PendingQuery>,
+        pending: &mut VecDeque<TrackedMemcachedRequest>,
         cluster: Option<&DiscoveryNodes>,
     ) {
         // Detect the first byte of a response in Memcached's binary protocol (0x81), or of a TLS handshake (0x16).
@@ -77,7 +77,7 @@ impl MemcachedReplyParser {
     fn end_of_line(
         &mut self,
         out: &mut Vec<u8>,
-        pending: &mut VecDeque<PendingQuery>,
+        pending: &mut VecDeque<TrackedMemcachedRequest>,
         cluster: Option<&DiscoveryNodes>,
     ) {
         self.passing = false;
@@ -94,11 +94,11 @@ impl MemcachedReplyParser {
             return;
         }
         match pending.pop_front() {
-            Some(PendingQuery::Config) => write_config(out, "CONFIG cluster", cluster),
-            Some(PendingQuery::Key) => {
+            Some(TrackedMemcachedRequest::Config) => write_config(out, "CONFIG cluster", cluster),
+            Some(TrackedMemcachedRequest::Key) => {
                 write_config(out, "VALUE AmazonElastiCache:cluster", cluster)
             }
-            Some(PendingQuery::NoOp) | None => out.extend_from_slice(&line),
+            Some(TrackedMemcachedRequest::NoOp) | None => out.extend_from_slice(&line),
         }
     }
 }
@@ -142,8 +142,11 @@ mod tests {
             body.len()
         );
         for piece in [1, 2, 5, input.len()] {
-            let mut requested =
-                VecDeque::from([PendingQuery::Config, PendingQuery::Key, PendingQuery::NoOp]);
+            let mut requested = VecDeque::from([
+                TrackedMemcachedRequest::Config,
+                TrackedMemcachedRequest::Key,
+                TrackedMemcachedRequest::NoOp,
+            ]);
             let mut replies = MemcachedReplyParser::default();
             let mut out = Vec::new();
             for bytes in input.chunks(piece) {
@@ -160,7 +163,7 @@ mod tests {
         replies.take(
             b"MN\r\n",
             &mut out,
-            &mut VecDeque::from([PendingQuery::Config]),
+            &mut VecDeque::from([TrackedMemcachedRequest::Config]),
             None,
         );
         assert_eq!(out, b"END\r\n");

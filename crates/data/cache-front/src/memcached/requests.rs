@@ -12,7 +12,7 @@ pub(super) const NO_OP: &[u8] = b"mn\r\n";
 
 /// A pending request whose reply the proxy must recognize.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum PendingQuery {
+pub(super) enum TrackedMemcachedRequest {
     /// A meta no-op (`mn`) that the client sent itself.
     NoOp,
     /// The auto discovery request `config get cluster`.
@@ -82,7 +82,7 @@ impl MemcachedRequestParser {
         &mut self,
         mut bytes: &[u8],
         out: &mut Vec<u8>,
-        pending: &mut Vec<PendingQuery>,
+        pending: &mut Vec<TrackedMemcachedRequest>,
     ) {
         if self.first && !bytes.is_empty() {
             self.first = false;
@@ -134,17 +134,17 @@ impl MemcachedRequestParser {
 fn end_of_line(
     line: &[u8],
     out: &mut Vec<u8>,
-    pending: &mut Vec<PendingQuery>,
+    pending: &mut Vec<TrackedMemcachedRequest>,
 ) -> MemcachedParseState {
     let words: Vec<&[u8]> = words(line).collect();
     let question = match words[..] {
-        [b"config", b"get", b"cluster"] => Some(PendingQuery::Config),
-        [b"get" | b"gets", b"AmazonElastiCache:cluster"] => Some(PendingQuery::Key),
-        [b"mn", ..] => Some(PendingQuery::NoOp),
+        [b"config", b"get", b"cluster"] => Some(TrackedMemcachedRequest::Config),
+        [b"get" | b"gets", b"AmazonElastiCache:cluster"] => Some(TrackedMemcachedRequest::Key),
+        [b"mn", ..] => Some(TrackedMemcachedRequest::NoOp),
         _ => None,
     };
     match question {
-        Some(PendingQuery::NoOp) | None => out.extend_from_slice(line),
+        Some(TrackedMemcachedRequest::NoOp) | None => out.extend_from_slice(line),
         Some(_) => out.extend_from_slice(NO_OP),
     }
     pending.extend(question);
@@ -181,7 +181,7 @@ pub(super) fn number(word: &[u8]) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn sent(input: &[u8], piece: usize) -> (Vec<u8>, Vec<PendingQuery>) {
+    fn sent(input: &[u8], piece: usize) -> (Vec<u8>, Vec<TrackedMemcachedRequest>) {
         let mut out = Vec::new();
         let mut requested = Vec::new();
         let mut requests = MemcachedRequestParser::new(false);
@@ -204,7 +204,11 @@ mod tests {
             );
             assert_eq!(
                 requested,
-                [PendingQuery::Config, PendingQuery::Key, PendingQuery::NoOp]
+                [
+                    TrackedMemcachedRequest::Config,
+                    TrackedMemcachedRequest::Key,
+                    TrackedMemcachedRequest::NoOp
+                ]
             );
         }
     }

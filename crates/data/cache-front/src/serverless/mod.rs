@@ -18,5 +18,5 @@ mod topology;
 
 pub(crate) use replies::ServerlessReplyParser;
 pub use request_filter::SETTLE_COMMAND;
-pub(crate) use request_filter::{PeerKind, ServerlessRequestFilter};
-pub(crate) use topology::ClusterTopology;
+pub(crate) use request_filter::{ServerlessPeerKind, ServerlessRequestFilter};
+pub(crate) use topology::ServerlessClusterTopology;

@@ -1,7 +1,7 @@
 //! Meters a serverless cache's replies in ECPUs, and rewrites those of tagged requests. Other values stream through unbuffered.
 
-use super::request_tag::{RequestTag, SubstituteReply};
-use super::topology::ClusterTopology;
+use super::request_tag::{ReplySubstitutionTag, SubstituteReply};
+use super::topology::ServerlessClusterTopology;
 use crate::ecpu_meter::ECPU_BYTES;
 
 /// Maximum size of a reply that is buffered for rewriting.
@@ -23,7 +23,7 @@ pub(crate) struct ServerlessReplyParser {
     /// The current reply, buffered if the proxy may replace it.
     held: Option<Vec<u8>>,
     /// The tag that says how to rewrite the next reply.
-    mark: Option<RequestTag>,
+    mark: Option<ReplySubstitutionTag>,
     has_maps: bool,
 }
 
@@ -33,7 +33,7 @@ impl ServerlessReplyParser {
         &mut self,
         mut rest: &[u8],
         out: &mut Vec<u8>,
-        topology: &ClusterTopology<'_>,
+        topology: &ServerlessClusterTopology<'_>,
     ) -> u64 {
         let mut unpaid = 0;
         while let Some(first) = rest.first() {
@@ -89,22 +89,22 @@ impl ServerlessReplyParser {
         taken
     }
 
-    fn rewritten(&mut self, reply: Vec<u8>, topology: &ClusterTopology<'_>) -> Vec<u8> {
+    fn rewritten(&mut self, reply: Vec<u8>, topology: &ServerlessClusterTopology<'_>) -> Vec<u8> {
         let answer = match self.mark.take() {
             Some(mark) if reply.starts_with(NO_CLUSTER) => topology.answer(mark, self.has_maps),
             Some(_) if reply.starts_with(b"-") => None,
-            Some(RequestTag(SubstituteReply::Hello, _)) => {
+            Some(ReplySubstitutionTag(SubstituteReply::Hello, _)) => {
                 self.has_maps = reply.starts_with(b"%");
                 let text = str::from_utf8(&reply).ok();
                 text.map(|text| text.replace("$10\r\nstandalone\r\n", "$7\r\ncluster\r\n"))
             }
-            Some(RequestTag(SubstituteReply::Info, _)) => info(&reply),
+            Some(ReplySubstitutionTag(SubstituteReply::Info, _)) => info(&reply),
             Some(_) => None,
             None => {
-                self.mark = RequestTag::of_prefix(&reply);
+                self.mark = ReplySubstitutionTag::of_prefix(&reply);
                 match self.mark {
                     Some(_) => Some(String::new()),
-                    None => RequestTag::of_refusal(&reply)
+                    None => ReplySubstitutionTag::of_refusal(&reply)
                         .and_then(|mark| topology.answer(mark, self.has_maps)),
                 }
             }

@@ -1,9 +1,9 @@
 //! Meters a serverless cache's requests in ECPUs, and tags those that the proxy answers. Values stream through unbuffered.
 
-use super::request_tag::{MISSING, RequestTag, SubstituteReply};
+use super::request_tag::{MISSING, ReplySubstitutionTag, SubstituteReply};
 use super::topology::slot_of;
 use crate::ecpu_meter::{ECPU_BYTES, EcpuCost, EcpuMeter};
-use crate::request_parser::{HELD_BYTES_MAX, ParseStopReason, argument, count, is, line};
+use crate::redis_request_parser::{HELD_BYTES_MAX, ParseStopReason, argument, count, is, line};
 use crate::settings::ServerlessFrontSettings;
 
 /// A replica's agent sends this to the primary's front proxy, with the ECPUs used since its last call. The reply is the ECPU
@@ -53,7 +53,7 @@ const MALFORMED: &[u8] = b"*x\r\n";
 
 /// The kind of peer that is connected to a serverless cache's proxy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum PeerKind {
+pub(crate) enum ServerlessPeerKind {
     #[default]
     Client,
     /// An internal peer: Quorate's agent, a Sentinel or a replica. Its commands are neither filtered nor charged ECPUs.
@@ -74,7 +74,7 @@ pub(crate) struct ServerlessRequestFilter {
     /// Remaining bytes of the current command that incur no further ECPU charge.
     prepaid: u64,
     cost: EcpuCost,
-    peer: PeerKind,
+    peer: ServerlessPeerKind,
     /// Whether the client is inside `MULTI`. The server would then queue the command that the proxy injects to tag a reply.
     in_transaction: bool,
     /// Set after `CLIENT REPLY SKIP`. If the proxy injected a command next, the server would skip the reply to that one instead of
@@ -83,7 +83,7 @@ pub(crate) struct ServerlessRequestFilter {
 }
 
 impl ServerlessRequestFilter {
-    pub(crate) fn peer(&self) -> PeerKind {
+    pub(crate) fn peer(&self) -> ServerlessPeerKind {
         self.peer
     }
 
@@ -98,7 +98,7 @@ impl ServerlessRequestFilter {
         let mut joined = std::mem::take(&mut self.held);
         joined.extend_from_slice(bytes);
         let mut rest = &joined[..];
-        while !rest.is_empty() && self.peer != PeerKind::Broken {
+        while !rest.is_empty() && self.peer != ServerlessPeerKind::Broken {
             match self.step(rest, out, cache, meter) {
                 Ok(taken) => {
                     self.cost.bytes += (taken as u64).saturating_sub(self.prepaid);
@@ -111,7 +111,7 @@ impl ServerlessRequestFilter {
                 }
                 Err(_) => {
                     out.extend_from_slice(MALFORMED);
-                    self.peer = PeerKind::Broken;
+                    self.peer = ServerlessPeerKind::Broken;
                 }
             }
         }
@@ -158,16 +158,19 @@ impl ServerlessRequestFilter {
         out: &mut Vec<u8>,
         cache: &ServerlessFrontSettings,
         meter: &EcpuMeter,
-    ) -> Option<RequestTag> {
+    ) -> Option<ReplySubstitutionTag> {
         self.prepaid = u64::MAX;
         let name = words.first()?;
-        if self.peer != PeerKind::Client {
+        if self.peer != ServerlessPeerKind::Client {
             if is(name, "psync") || is(name, "sync") {
-                self.peer = PeerKind::Replica;
+                self.peer = ServerlessPeerKind::Replica;
             }
             let ecpus = words.get(1).filter(|_| is(name, SETTLE_COMMAND))?;
             let ecpus = str::from_utf8(ecpus).ok()?.parse().ok()?;
-            return Some(RequestTag(SubstituteReply::Number, meter.settle(ecpus)));
+            return Some(ReplySubstitutionTag(
+                SubstituteReply::Number,
+                meter.settle(ecpus),
+            ));
         }
         let is_skipped = std::mem::take(&mut self.skips_reply);
         if let Some(refusal) = refusal(words, self.arguments, cache) {
@@ -193,7 +196,7 @@ impl ServerlessRequestFilter {
             [_, _, password]
                 if is(name, "auth") && is_same(password, cache.inner_password.as_bytes()) =>
             {
-                self.peer = PeerKind::Inner
+                self.peer = ServerlessPeerKind::Inner
             }
             _ => {}
         }
@@ -220,14 +223,18 @@ fn first_words<'b>(rest: &mut &'b [u8]) -> Result<(Vec<&'b [u8]>, usize), ParseS
 }
 
 /// For a command that the server must not run, the tag that tells the proxy which reply to give instead.
-fn refusal(words: &[&[u8]], unread: usize, cache: &ServerlessFrontSettings) -> Option<RequestTag> {
+fn refusal(
+    words: &[&[u8]],
+    unread: usize,
+    cache: &ServerlessFrontSettings,
+) -> Option<ReplySubstitutionTag> {
     let (name, arguments) = words.split_first()?;
     if arguments.len() + unread > ARGUMENTS_MAX {
-        return Some(RequestTag(SubstituteReply::TooManyArguments, 0));
+        return Some(ReplySubstitutionTag(SubstituteReply::TooManyArguments, 0));
     }
     // Redirect a publish to the primary: a replica would deliver the message only to its own subscribers.
     if !cache.leads && (is(name, "publish") || is(name, "spublish")) {
-        return Some(RequestTag(
+        return Some(ReplySubstitutionTag(
             SubstituteReply::Moved,
             slot_of(arguments.first()?).into(),
         ));
@@ -237,11 +244,11 @@ fn refusal(words: &[&[u8]], unread: usize, cache: &ServerlessFrontSettings) -> O
     let (index, _) = (0..)
         .zip(MISSING)
         .find(|(_, (command, verb))| is(name, command) && has(verb))?;
-    Some(RequestTag(SubstituteReply::Missing, index))
+    Some(ReplySubstitutionTag(SubstituteReply::Missing, index))
 }
 
 /// The tag that says how the proxy rewrites this command's reply, if it does.
-fn rewrite(words: &[&[u8]]) -> Option<RequestTag> {
+fn rewrite(words: &[&[u8]]) -> Option<ReplySubstitutionTag> {
     let answer = match words {
         [name, ..] if is(name, "hello") => SubstituteReply::Hello,
         [name, ..] if is(name, "info") => SubstituteReply::Info,
@@ -253,14 +260,17 @@ fn rewrite(words: &[&[u8]]) -> Option<RequestTag> {
             SubstituteReply::Ok
         }
         [name, verb, key] if is(name, "cluster") && is(verb, "keyslot") => {
-            return Some(RequestTag(SubstituteReply::Number, slot_of(key).into()));
+            return Some(ReplySubstitutionTag(
+                SubstituteReply::Number,
+                slot_of(key).into(),
+            ));
         }
         [name, verb, ..] if is(name, "cluster") => {
             ABOUT_CLUSTER.iter().find(|(known, _)| is(verb, known))?.1
         }
         _ => return None,
     };
-    Some(RequestTag(answer, 0))
+    Some(ReplySubstitutionTag(answer, 0))
 }
 
 /// Constant-time comparison.

@@ -1,7 +1,7 @@
 //! Marks: tags that the proxy injects into requests and the engine echoes in errors, so that the proxy knows which reply to
 //! rewrite.
 
-use crate::request_parser::encode;
+use crate::redis_request_parser::encode;
 
 /// The commands that serverless caches lack ("Supported and restricted commands" in AWS's user guide).
 /// The last two need an index by slot, which an engine without cluster mode does not keep.
@@ -47,18 +47,18 @@ const ANSWERS: [SubstituteReply; 14] = [
 /// A tag that the cache proxy puts on a Redis request, and that the engine echoes. It holds the reply that the proxy must send
 /// instead of the engine's, and a number for that reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct RequestTag(pub(super) SubstituteReply, pub(super) i64);
+pub(super) struct ReplySubstitutionTag(pub(super) SubstituteReply, pub(super) i64);
 
-impl RequestTag {
+impl ReplySubstitutionTag {
     /// The fake command name that carries this tag in place of the real command. The engine rejects it as unknown, which also
     /// aborts an open transaction.
     pub(super) fn name(self) -> String {
         format!("front:{}:{}", self.0 as u8, self.1)
     }
 
-    /// Recovers the proxy's request tag from the server's unknown-command error, which quotes the fake command of [`RequestTag::name`].
-    pub(super) fn of_refusal(line: &[u8]) -> Option<RequestTag> {
-        RequestTag::parse(line.strip_prefix(b"-ERR unknown command 'front:")?)
+    /// Recovers the proxy's request tag from the server's unknown-command error, which quotes the fake command of [`ReplySubstitutionTag::name`].
+    pub(super) fn of_refusal(line: &[u8]) -> Option<ReplySubstitutionTag> {
+        ReplySubstitutionTag::parse(line.strip_prefix(b"-ERR unknown command 'front:")?)
     }
 
     /// Encodes a `HELLO` command that has no effect and carries this tag. The proxy sends it before a client's command. When the
@@ -67,21 +67,23 @@ impl RequestTag {
         encode(&[b"HELLO", b"2", self.name().as_bytes()])
     }
 
-    /// Parses the tag that the engine echoes in its reply to [`RequestTag::prefix`].
-    pub(super) fn of_prefix(line: &[u8]) -> Option<RequestTag> {
+    /// Parses the tag that the engine echoes in its reply to [`ReplySubstitutionTag::prefix`].
+    pub(super) fn of_prefix(line: &[u8]) -> Option<ReplySubstitutionTag> {
         // Redis refuses both the proxy's `HELLO` and the client's next command on a connection that has pub/sub subscriptions. The
         // next reply is therefore an error too, and the proxy never rewrites errors.
         if line.starts_with(b"-ERR Can't execute 'hello'") {
-            return Some(RequestTag(SubstituteReply::Ok, 0));
+            return Some(ReplySubstitutionTag(SubstituteReply::Ok, 0));
         }
-        RequestTag::parse(line.strip_prefix(b"-ERR Syntax error in HELLO option 'front:")?)
+        ReplySubstitutionTag::parse(
+            line.strip_prefix(b"-ERR Syntax error in HELLO option 'front:")?,
+        )
     }
 
-    fn parse(rest: &[u8]) -> Option<RequestTag> {
+    fn parse(rest: &[u8]) -> Option<ReplySubstitutionTag> {
         let quoted = rest.split(|byte| *byte == b'\'').next()?;
         let (code, number) = str::from_utf8(quoted).ok()?.split_once(':')?;
         let code: u8 = code.parse().ok()?;
         let answer = ANSWERS.into_iter().find(|answer| *answer as u8 == code)?;
-        Some(RequestTag(answer, number.parse().ok()?))
+        Some(ReplySubstitutionTag(answer, number.parse().ok()?))
     }
 }

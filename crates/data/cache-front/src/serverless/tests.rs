@@ -1,10 +1,10 @@
 //! Tests of a serverless cache's request and reply parsers, with input split at various boundaries.
 
-use super::request_tag::{RequestTag, SubstituteReply};
+use super::request_tag::{ReplySubstitutionTag, SubstituteReply};
 use super::topology::slot_of;
-use super::{ClusterTopology, ServerlessReplyParser, ServerlessRequestFilter};
+use super::{ServerlessClusterTopology, ServerlessReplyParser, ServerlessRequestFilter};
 use crate::ecpu_meter::EcpuMeter;
-use crate::request_parser::encode;
+use crate::redis_request_parser::encode;
 use crate::settings::ServerlessFrontSettings;
 
 fn cache() -> ServerlessFrontSettings {
@@ -52,7 +52,7 @@ fn sent(input: &str) -> (String, u64) {
 }
 
 fn received(input: &str) -> (String, u64) {
-    let topology = ClusterTopology {
+    let topology = ServerlessClusterTopology {
         cache: &cache(),
         called: Some("shop"),
     };
@@ -64,7 +64,7 @@ fn received(input: &str) -> (String, u64) {
 fn prefix_reply(answer: SubstituteReply) -> String {
     format!(
         "-ERR Syntax error in HELLO option '{}'\r\n",
-        RequestTag(answer, 0).name()
+        ReplySubstitutionTag(answer, 0).name()
     )
 }
 
@@ -103,7 +103,8 @@ fn only_the_inner_password_lifts_the_screen() {
 #[test]
 fn no_prefix_is_queued_or_skipped() {
     let plain = commands(&["MULTI", "INFO", "EXEC", "CLIENT REPLY SKIP", "INFO"]);
-    let prefix = String::from_utf8(RequestTag(SubstituteReply::Info, 0).prefix()).unwrap();
+    let prefix =
+        String::from_utf8(ReplySubstitutionTag(SubstituteReply::Info, 0).prefix()).unwrap();
     assert_eq!(
         sent(&format!("{plain}info\r\n")).0,
         format!("{plain}{prefix}info\r\n")

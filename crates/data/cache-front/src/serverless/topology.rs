@@ -3,7 +3,7 @@
 //! It stays the same through failovers, because the gateway moves both ports.
 
 use super::request_filter::ARGUMENTS_MAX;
-use super::request_tag::{MISSING, RequestTag, SubstituteReply};
+use super::request_tag::{MISSING, ReplySubstitutionTag, SubstituteReply};
 use crate::settings::ServerlessFrontSettings;
 
 const SLOTS: u16 = 16_384;
@@ -15,18 +15,18 @@ const CLUSTER_INFO: &str = "cluster_state:ok\r\ncluster_slots_assigned:16384\r\n
     cluster_current_epoch:1\r\ncluster_my_epoch:1\r\n";
 
 /// A serverless cache's topology, as the proxy reports it to one client connection.
-pub(crate) struct ClusterTopology<'a> {
+pub(crate) struct ServerlessClusterTopology<'a> {
     pub(crate) cache: &'a ServerlessFrontSettings,
     /// The host name in the client's TLS handshake (SNI), which the client is known to reach and verify.
     pub(crate) called: Option<&'a str>,
 }
 
-impl ClusterTopology<'_> {
+impl ServerlessClusterTopology<'_> {
     /// Builds the proxy's reply to a tagged request; none for tags that only edit the engine's reply. `has_maps`: the client
     /// speaks RESP3.
     pub(super) fn answer(
         &self,
-        RequestTag(answer, number): RequestTag,
+        ReplySubstitutionTag(answer, number): ReplySubstitutionTag,
         has_maps: bool,
     ) -> Option<String> {
         Some(match answer {

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use quorate_dynamo_lang::json::NESTING_MAX;
 use quorate_dynamo_lang::{AttributeValue, Item};
 
-use crate::input::{ItemParser, LookaheadReader, ParsedItem};
+use crate::input::{ItemParseResult, ItemParser, LookaheadReader};
 
 enum IonParseError {
     File(io::Error),
@@ -25,7 +25,7 @@ impl From<io::Error> for IonParseError {
 pub(crate) struct IonItemParser(LookaheadReader);
 
 impl ItemParser for IonItemParser {
-    fn next(&mut self) -> io::Result<Option<ParsedItem>> {
+    fn next(&mut self) -> io::Result<Option<ItemParseResult>> {
         while self.take("$ion_1_0")? {}
         if self.peek()?.is_none() {
             return Ok(None);

@@ -13,23 +13,23 @@ use super::condition_check;
 use super::kind::ExpressionKind;
 use super::paths::find;
 use super::placeholders::Placeholders;
-use super::syntax_tree::Comparator;
+use super::syntax_tree::ExpressionComparator;
 use crate::{AttributeValue, DocumentPath, Item, ValidationError};
 
 /// The parameter that a condition comes from; messages name it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ConditionKind {
+pub enum ConditionParameterKind {
     /// `ConditionExpression`.
     Condition,
     /// `FilterExpression`.
     Filter,
 }
 
-impl From<ConditionKind> for ExpressionKind {
-    fn from(kind: ConditionKind) -> ExpressionKind {
+impl From<ConditionParameterKind> for ExpressionKind {
+    fn from(kind: ConditionParameterKind) -> ExpressionKind {
         match kind {
-            ConditionKind::Condition => ExpressionKind::Condition,
-            ConditionKind::Filter => ExpressionKind::Filter,
+            ConditionParameterKind::Condition => ExpressionKind::Condition,
+            ConditionParameterKind::Filter => ExpressionKind::Filter,
         }
     }
 }
@@ -49,7 +49,7 @@ pub(crate) enum Operand {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum ConditionPredicate {
     /// `a = b`.
-    Compare(Comparator, Operand, Operand),
+    Compare(ExpressionComparator, Operand, Operand),
     /// `a BETWEEN b AND c`.
     Between(Operand, Operand, Operand),
     /// `a IN (b, …)`.
@@ -92,7 +92,7 @@ impl Condition {
     /// # Errors
     /// When AWS refuses it; the message has the parameter's name.
     pub fn parse(
-        kind: ConditionKind,
+        kind: ConditionParameterKind,
         text: &str,
         placeholders: &mut Placeholders,
     ) -> Result<Condition, ValidationError> {
@@ -245,21 +245,21 @@ fn both(
 
 /// Evaluates a comparison. A missing value is unequal to everything, and has no order.
 fn compare(
-    comparator: Comparator,
+    comparator: ExpressionComparator,
     a: Option<Cow<'_, AttributeValue>>,
     b: Option<Cow<'_, AttributeValue>>,
 ) -> bool {
     let (Some(a), Some(b)) = (a, b) else {
-        return comparator == Comparator::Ne;
+        return comparator == ExpressionComparator::Ne;
     };
     let ordering = || order(&a, &b);
     match comparator {
-        Comparator::Eq => a == b,
-        Comparator::Ne => a != b,
-        Comparator::Lt => ordering().is_some_and(Ordering::is_lt),
-        Comparator::Le => ordering().is_some_and(Ordering::is_le),
-        Comparator::Gt => ordering().is_some_and(Ordering::is_gt),
-        Comparator::Ge => ordering().is_some_and(Ordering::is_ge),
+        ExpressionComparator::Eq => a == b,
+        ExpressionComparator::Ne => a != b,
+        ExpressionComparator::Lt => ordering().is_some_and(Ordering::is_lt),
+        ExpressionComparator::Le => ordering().is_some_and(Ordering::is_le),
+        ExpressionComparator::Gt => ordering().is_some_and(Ordering::is_gt),
+        ExpressionComparator::Ge => ordering().is_some_and(Ordering::is_ge),
     }
 }
 

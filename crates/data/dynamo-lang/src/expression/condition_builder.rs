@@ -6,8 +6,8 @@
 use super::compare::{is_ordered, order, size};
 use super::condition::{Condition, ConditionInstruction, ConditionPredicate, Operand};
 use super::paths::describe;
-use super::resolve::ConstantTable;
-use super::syntax_tree::Comparator;
+use super::resolve_placeholders::ConstantTable;
+use super::syntax_tree::ExpressionComparator;
 use crate::{AttributeValue, DocumentPath};
 
 /// How many operands IN may have.
@@ -55,7 +55,7 @@ impl ConditionBuilder<'_> {
     /// Validates and adds a comparison such as `a = b`.
     pub(crate) fn compare(
         &mut self,
-        comparator: Comparator,
+        comparator: ExpressionComparator,
         a: Operand,
         b: Operand,
     ) -> Result<(), String> {
@@ -175,9 +175,9 @@ impl ConditionBuilder<'_> {
 /// Builds a predicate that is always true or always false, by comparing a constant with itself.
 fn constant(holds: bool, id: usize) -> ConditionPredicate {
     let comparator = if holds {
-        Comparator::Eq
+        ExpressionComparator::Eq
     } else {
-        Comparator::Ne
+        ExpressionComparator::Ne
     };
     ConditionPredicate::Compare(comparator, Operand::Value(id), Operand::Value(id))
 }

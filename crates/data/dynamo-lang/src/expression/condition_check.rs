@@ -9,7 +9,7 @@ use super::kind::ExpressionKind;
 use super::lexical_checks::{check_nodes, check_operators};
 use super::parser::ExpressionParser;
 use super::placeholders::Placeholders;
-use super::resolve::resolve_path;
+use super::resolve_placeholders::resolve_path;
 use super::syntax_tree::{SyntaxNode, SyntaxNodeId};
 use crate::ValidationError;
 

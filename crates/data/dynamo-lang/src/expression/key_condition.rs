@@ -9,12 +9,12 @@ use super::condition_check;
 use super::kind::ExpressionKind;
 use super::parser::ExpressionParser;
 use super::placeholders::Placeholders;
-use super::syntax_tree::{Comparator, SyntaxNode, SyntaxNodeId};
+use super::syntax_tree::{ExpressionComparator, SyntaxNode, SyntaxNodeId};
 use crate::{AttributeValue, DocumentPath, ValidationError};
 
 /// The condition on the last sort key attribute.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum SortCondition {
+pub enum SortKeyCondition {
     /// The sort key equals the value (`=`).
     Eq(AttributeValue),
     /// The sort key is less than the value (`<`).
@@ -31,17 +31,17 @@ pub enum SortCondition {
     BeginsWith(AttributeValue),
 }
 
-impl SortCondition {
+impl SortKeyCondition {
     /// The values that the sort key is compared with.
     pub fn values(&self) -> impl Iterator<Item = &AttributeValue> {
         let (first, second) = match self {
-            SortCondition::Eq(value)
-            | SortCondition::Lt(value)
-            | SortCondition::Le(value)
-            | SortCondition::Gt(value)
-            | SortCondition::Ge(value)
-            | SortCondition::BeginsWith(value) => (value, None),
-            SortCondition::Between(low, high) => (low, Some(high)),
+            SortKeyCondition::Eq(value)
+            | SortKeyCondition::Lt(value)
+            | SortKeyCondition::Le(value)
+            | SortKeyCondition::Gt(value)
+            | SortKeyCondition::Ge(value)
+            | SortKeyCondition::BeginsWith(value) => (value, None),
+            SortKeyCondition::Between(low, high) => (low, Some(high)),
         };
         std::iter::once(first).chain(second)
     }
@@ -56,7 +56,7 @@ pub struct KeyCondition {
     /// instead.
     pub range_equals: Vec<(String, AttributeValue)>,
     /// The name of the last sort key attribute that has a condition, and that condition.
-    pub range: Option<(String, SortCondition)>,
+    pub range: Option<(String, SortKeyCondition)>,
 }
 
 impl KeyCondition {
@@ -81,7 +81,7 @@ impl KeyCondition {
     /// # Errors
     /// When a key attribute's condition is missing, superfluous, or not allowed for that attribute.
     pub(crate) fn bind(
-        mut conditions: Vec<(String, SortCondition)>,
+        mut conditions: Vec<(String, SortKeyCondition)>,
         hash_names: &[String],
         range_names: &[String],
     ) -> Result<KeyCondition, ValidationError> {
@@ -99,12 +99,12 @@ impl KeyCondition {
         let mut hash = Vec::with_capacity(hash_names.len());
         for name in hash_names {
             match take(name) {
-                Some(SortCondition::Eq(value)) => hash.push((name.clone(), value)),
+                Some(SortKeyCondition::Eq(value)) => hash.push((name.clone(), value)),
                 Some(_) => return Err(ValidationError::new("Query key condition not supported")),
                 None => return Err(missing(name)),
             }
         }
-        let ranges: Vec<(&String, Option<SortCondition>)> =
+        let ranges: Vec<(&String, Option<SortKeyCondition>)> =
             range_names.iter().map(|name| (name, take(name))).collect();
         if !conditions.is_empty() {
             let first_missing = ranges.iter().find(|(_, condition)| condition.is_none());
@@ -123,15 +123,15 @@ fn missing(name: &str) -> ValidationError {
     ValidationError::new(format!("Query condition missed key schema element: {name}"))
 }
 
-type BoundSortConditions = (
+type ResolvedSortKeyConditions = (
     Vec<(String, AttributeValue)>,
-    Option<(String, SortCondition)>,
+    Option<(String, SortKeyCondition)>,
 );
 
 /// Conditions must cover a prefix of the sort key attributes, and only the last may be other than equality.
 fn bind_ranges(
-    mut ranges: Vec<(&String, Option<SortCondition>)>,
-) -> Result<BoundSortConditions, ValidationError> {
+    mut ranges: Vec<(&String, Option<SortKeyCondition>)>,
+) -> Result<ResolvedSortKeyConditions, ValidationError> {
     while ranges
         .last()
         .is_some_and(|(_, condition)| condition.is_none())
@@ -145,7 +145,7 @@ fn bind_ranges(
     let mut unequal = Vec::new();
     for (name, condition) in ranges {
         match condition {
-            Some(SortCondition::Eq(value)) => equals.push((name.clone(), value)),
+            Some(SortKeyCondition::Eq(value)) => equals.push((name.clone(), value)),
             _ => unequal.push(name.as_str()),
         }
     }
@@ -165,7 +165,7 @@ fn bind_ranges(
 pub(crate) fn parse_unbound(
     text: &str,
     placeholders: &mut Placeholders,
-) -> Result<Vec<(String, SortCondition)>, ValidationError> {
+) -> Result<Vec<(String, SortKeyCondition)>, ValidationError> {
     let kind = ExpressionKind::KeyCondition;
     kind.check_size(text)?;
     let mut parser = ExpressionParser::new(text);
@@ -173,7 +173,7 @@ pub(crate) fn parse_unbound(
     let condition = condition_check::check(&parser, kind, root, placeholders)
         .map_err(|what| kind.error(what))?;
     check_operators(&parser, root)?;
-    let mut conditions: Vec<(String, SortCondition)> = Vec::new();
+    let mut conditions: Vec<(String, SortKeyCondition)> = Vec::new();
     for step in &condition.steps {
         if let ConditionInstruction::Test(test) = step {
             let (name, sort) = sort_condition(test, &condition)?;
@@ -207,7 +207,7 @@ fn check_operators(
             SyntaxNode::Or(..) => "OR",
             SyntaxNode::Not(_) => "NOT",
             SyntaxNode::In(..) => "IN",
-            SyntaxNode::Compare(Comparator::Ne, ..) => "<>",
+            SyntaxNode::Compare(ExpressionComparator::Ne, ..) => "<>",
             SyntaxNode::Call(name, _) => match parser.tokens.text_of(*name) {
                 "begins_with" => continue,
                 other => other,
@@ -231,7 +231,7 @@ fn invalid(what: &str) -> ValidationError {
 fn sort_condition(
     test: &ConditionPredicate,
     condition: &Condition,
-) -> Result<(String, SortCondition), ValidationError> {
+) -> Result<(String, SortKeyCondition), ValidationError> {
     match test {
         ConditionPredicate::Compare(comparator, a, b) => {
             let (name, values) = attribute_and_values(&[a, b], condition)?;
@@ -243,11 +243,11 @@ fn sort_condition(
             };
             let [value] = values.try_into().map_err(|_| no_attribute())?;
             let sort = match comparator {
-                Comparator::Lt => SortCondition::Lt(value),
-                Comparator::Le => SortCondition::Le(value),
-                Comparator::Gt => SortCondition::Gt(value),
-                Comparator::Ge => SortCondition::Ge(value),
-                Comparator::Eq | Comparator::Ne => SortCondition::Eq(value),
+                ExpressionComparator::Lt => SortKeyCondition::Lt(value),
+                ExpressionComparator::Le => SortKeyCondition::Le(value),
+                ExpressionComparator::Gt => SortKeyCondition::Gt(value),
+                ExpressionComparator::Ge => SortKeyCondition::Ge(value),
+                ExpressionComparator::Eq | ExpressionComparator::Ne => SortKeyCondition::Eq(value),
             };
             Ok((name, sort))
         }
@@ -255,13 +255,13 @@ fn sort_condition(
             check_first("BETWEEN", a)?;
             let (name, values) = attribute_and_values(&[a, low, high], condition)?;
             let [low, high] = values.try_into().map_err(|_| no_attribute())?;
-            Ok((name, SortCondition::Between(low, high)))
+            Ok((name, SortKeyCondition::Between(low, high)))
         }
         ConditionPredicate::BeginsWith(a, b) => {
             check_first("begins_with", a)?;
             let (name, values) = attribute_and_values(&[a, b], condition)?;
             let [value] = values.try_into().map_err(|_| no_attribute())?;
-            Ok((name, SortCondition::BeginsWith(value)))
+            Ok((name, SortKeyCondition::BeginsWith(value)))
         }
         // `check_operators` has already rejected all other predicates.
         _ => Err(no_attribute()),

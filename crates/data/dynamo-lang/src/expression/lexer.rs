@@ -4,7 +4,7 @@
 //! grammar.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TokenKind {
+pub(crate) enum ExpressionTokenKind {
     /// A bare name.
     Name,
     /// `#name`.
@@ -111,9 +111,9 @@ const SYMBOLS: [(&str, OperatorSymbol); 14] = [
 
 /// A token and the bytes it covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Token {
+pub(crate) struct ExpressionToken {
     /// The token's kind.
-    pub(crate) kind: TokenKind,
+    pub(crate) kind: ExpressionTokenKind,
     /// The offset of the token's first byte.
     pub(crate) start: usize,
     /// The offset after the token's last byte.
@@ -124,7 +124,7 @@ pub(crate) struct Token {
 #[derive(Debug)]
 pub(crate) struct TokenizedExpression<'a> {
     text: &'a str,
-    tokens: Vec<Token>,
+    tokens: Vec<ExpressionToken>,
 }
 
 impl<'a> TokenizedExpression<'a> {
@@ -139,15 +139,15 @@ impl<'a> TokenizedExpression<'a> {
             }
             let (kind, length) = token_at(&text[at..], first);
             let end = at + length;
-            tokens.push(Token {
+            tokens.push(ExpressionToken {
                 kind,
                 start: at,
                 end,
             });
             at = end;
         }
-        tokens.push(Token {
-            kind: TokenKind::End,
+        tokens.push(ExpressionToken {
+            kind: ExpressionTokenKind::End,
             start: text.len(),
             end: text.len(),
         });
@@ -155,7 +155,7 @@ impl<'a> TokenizedExpression<'a> {
     }
 
     /// The token at `index`; beyond the last one, the last one.
-    pub(crate) fn get(&self, index: usize) -> Token {
+    pub(crate) fn get(&self, index: usize) -> ExpressionToken {
         self.tokens[index.min(self.tokens.len() - 1)]
     }
 
@@ -169,7 +169,7 @@ impl<'a> TokenizedExpression<'a> {
     pub(crate) fn syntax_error(&self, index: usize) -> String {
         let index = index.min(self.tokens.len() - 1);
         let token = match self.tokens[index].kind {
-            TokenKind::End => "<EOF>",
+            ExpressionTokenKind::End => "<EOF>",
             _ => self.text_of(index),
         };
         let start = self.tokens[index.saturating_sub(1)].start;
@@ -179,33 +179,36 @@ impl<'a> TokenizedExpression<'a> {
 }
 
 /// The token that `rest` begins with, and its length in bytes.
-fn token_at(rest: &str, first: char) -> (TokenKind, usize) {
+fn token_at(rest: &str, first: char) -> (ExpressionTokenKind, usize) {
     match first {
         'a'..='z' | 'A'..='Z' => {
             let word = &rest[..word_length(rest)];
             let keyword = KEYWORDS
                 .iter()
                 .find(|(text, _)| text.eq_ignore_ascii_case(word));
-            let kind = keyword.map_or(TokenKind::Name, |(_, keyword)| TokenKind::Keyword(*keyword));
+            let kind = keyword.map_or(ExpressionTokenKind::Name, |(_, keyword)| {
+                ExpressionTokenKind::Keyword(*keyword)
+            });
             (kind, word.len())
         }
         '#' | ':' => match (first, 1 + word_length(&rest[1..])) {
-            (_, 1) => (TokenKind::Unknown, 1),
-            ('#', length) => (TokenKind::NamePlaceholder, length),
-            (_, length) => (TokenKind::ValuePlaceholder, length),
+            (_, 1) => (ExpressionTokenKind::Unknown, 1),
+            ('#', length) => (ExpressionTokenKind::NamePlaceholder, length),
+            (_, length) => (ExpressionTokenKind::ValuePlaceholder, length),
         },
         // Indices are written without leading zeros.
-        '0' => (TokenKind::Digits, 1),
+        '0' => (ExpressionTokenKind::Digits, 1),
         '1'..='9' => {
             let end = rest.find(|c: char| !c.is_ascii_digit());
-            (TokenKind::Digits, end.unwrap_or(rest.len()))
+            (ExpressionTokenKind::Digits, end.unwrap_or(rest.len()))
         }
         _ => SYMBOLS
             .iter()
             .find(|(text, _)| rest.starts_with(text))
-            .map_or((TokenKind::Unknown, first.len_utf8()), |(text, symbol)| {
-                (TokenKind::Symbol(*symbol), text.len())
-            }),
+            .map_or(
+                (ExpressionTokenKind::Unknown, first.len_utf8()),
+                |(text, symbol)| (ExpressionTokenKind::Symbol(*symbol), text.len()),
+            ),
     }
 }
 

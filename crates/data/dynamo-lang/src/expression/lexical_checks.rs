@@ -8,7 +8,7 @@ use std::ops::Range;
 use super::kind::ExpressionKind;
 use super::lexer::TokenizedExpression;
 use super::parser::ExpressionParser;
-use super::reserved::is_reserved;
+use super::reserved_words::is_reserved;
 use super::syntax_tree::{RawPathStep, SyntaxNode, SyntaxNodeId, SyntaxTree};
 
 /// How many operators an expression may have.

@@ -15,8 +15,8 @@ mod parser;
 mod paths;
 mod placeholders;
 mod projection;
-mod reserved;
-mod resolve;
+mod reserved_words;
+mod resolve_placeholders;
 mod syntax_tree;
 mod update;
 mod update_apply;
@@ -26,19 +26,19 @@ mod update_size;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
-pub(crate) use tests::values;
+pub(crate) use tests::value_builders;
 
 pub(crate) use compare::order;
 pub(crate) use condition::{ConditionInstruction, ConditionPredicate, Operand};
 pub(crate) use condition_builder::ConditionBuilder;
 pub(crate) use paths::{check_clashes, find};
-pub(crate) use syntax_tree::{ArithmeticOperator, Comparator};
+pub(crate) use syntax_tree::{ArithmeticOperator, ExpressionComparator};
 pub(crate) use update::{SetValueInstruction, UpdateExpressionAction};
 
-pub use condition::{Condition, ConditionKind};
-pub use key_condition::{KeyCondition, SortCondition};
+pub use condition::{Condition, ConditionParameterKind};
+pub use key_condition::{KeyCondition, SortKeyCondition};
 pub use kind::EXPRESSION_BYTES_MAX;
 pub use paths::check_scalar_keys;
 pub use placeholders::Placeholders;
 pub use projection::Projection;
-pub use update::{ParsedUpdate, UpdatedItem};
+pub use update::{ParsedUpdate, UpdateExpressionResult};

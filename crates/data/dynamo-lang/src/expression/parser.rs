@@ -3,9 +3,9 @@
 //! Owns the grammar of conditions and of the values that SET assigns. One pass with an explicit stack: parentheses may
 //! hold a condition or an operand, and which of them is known only when they close. Must not know names' meaning.
 
-use super::lexer::{Keyword, OperatorSymbol, TokenKind, TokenizedExpression};
+use super::lexer::{ExpressionTokenKind, Keyword, OperatorSymbol, TokenizedExpression};
 use super::syntax_tree::{
-    ArithmeticOperator, Comparator, RawPathStep, SyntaxNode, SyntaxNodeId, SyntaxTree,
+    ArithmeticOperator, ExpressionComparator, RawPathStep, SyntaxNode, SyntaxNodeId, SyntaxTree,
 };
 
 /// An open construct on the parser's stack, waiting for its last operand.
@@ -18,7 +18,7 @@ enum ParserFrame {
     /// `a IN (` and the operands before the last comma.
     In(SyntaxNodeId, Vec<SyntaxNodeId>),
     /// A comparison such as `a =` that still needs its right operand.
-    Compare(Comparator, SyntaxNodeId),
+    Compare(ExpressionComparator, SyntaxNodeId),
     /// An `a BETWEEN` that still needs its lower bound.
     BetweenLow(SyntaxNodeId),
     /// An `a BETWEEN b AND` that still needs its upper bound.
@@ -60,7 +60,7 @@ impl<'a> ExpressionParser<'a> {
     }
 
     /// The kind of the next token.
-    pub(crate) fn peek(&self) -> TokenKind {
+    pub(crate) fn peek(&self) -> ExpressionTokenKind {
         self.tokens.get(self.at).kind
     }
 
@@ -72,7 +72,7 @@ impl<'a> ExpressionParser<'a> {
 
     /// Consumes the symbol if it is next.
     pub(crate) fn take(&mut self, symbol: OperatorSymbol) -> bool {
-        let found = self.peek() == TokenKind::Symbol(symbol);
+        let found = self.peek() == ExpressionTokenKind::Symbol(symbol);
         self.at += usize::from(found);
         found
     }
@@ -88,7 +88,7 @@ impl<'a> ExpressionParser<'a> {
 
     /// Requires the end of the text.
     pub(crate) fn expect_end(&self) -> Result<(), String> {
-        if self.peek() == TokenKind::End {
+        if self.peek() == ExpressionTokenKind::End {
             Ok(())
         } else {
             Err(self.syntax_error())
@@ -102,7 +102,7 @@ impl<'a> ExpressionParser<'a> {
 
     /// Consumes a `:value` placeholder, and returns its token's index.
     pub(crate) fn value(&mut self) -> Result<usize, String> {
-        if self.peek() == TokenKind::ValuePlaceholder {
+        if self.peek() == ExpressionTokenKind::ValuePlaceholder {
             Ok(self.advance())
         } else {
             Err(self.syntax_error())
@@ -116,7 +116,7 @@ impl<'a> ExpressionParser<'a> {
             if self.take(OperatorSymbol::Dot) {
                 steps.push(self.path_name()?);
             } else if self.take(OperatorSymbol::OpenBracket) {
-                if self.peek() != TokenKind::Digits {
+                if self.peek() != ExpressionTokenKind::Digits {
                     return Err(self.syntax_error());
                 }
                 steps.push(RawPathStep::Index(self.advance()));
@@ -129,8 +129,8 @@ impl<'a> ExpressionParser<'a> {
 
     fn path_name(&mut self) -> Result<RawPathStep, String> {
         match self.peek() {
-            TokenKind::Name => Ok(RawPathStep::Name(self.advance())),
-            TokenKind::NamePlaceholder => Ok(RawPathStep::Placeholder(self.advance())),
+            ExpressionTokenKind::Name => Ok(RawPathStep::Name(self.advance())),
+            ExpressionTokenKind::NamePlaceholder => Ok(RawPathStep::Placeholder(self.advance())),
             _ => Err(self.syntax_error()),
         }
     }
@@ -170,21 +170,21 @@ impl<'a> ExpressionParser<'a> {
         loop {
             let operand_only = operand_only(goal, frames.last());
             match self.peek() {
-                TokenKind::Symbol(OperatorSymbol::Open) => {
+                ExpressionTokenKind::Symbol(OperatorSymbol::Open) => {
                     self.advance();
                     frames.push(ParserFrame::Paren { operand_only });
                 }
-                TokenKind::Keyword(Keyword::Not) if !operand_only => {
+                ExpressionTokenKind::Keyword(Keyword::Not) if !operand_only => {
                     self.advance();
                     frames.push(ParserFrame::Not);
                 }
-                TokenKind::ValuePlaceholder => {
+                ExpressionTokenKind::ValuePlaceholder => {
                     let token = self.advance();
                     return Ok(self.tree.add(SyntaxNode::Value(token)));
                 }
-                TokenKind::Name
+                ExpressionTokenKind::Name
                     if self.tokens.get(self.at + 1).kind
-                        == TokenKind::Symbol(OperatorSymbol::Open) =>
+                        == ExpressionTokenKind::Symbol(OperatorSymbol::Open) =>
                 {
                     let name = self.advance();
                     self.advance();
@@ -216,7 +216,7 @@ impl<'a> ExpressionParser<'a> {
                 Ok(self.reduce(SyntaxNode::Arithmetic(sign, left, term)))
             }
             Some(ParserFrame::BetweenLow(left)) => {
-                if self.peek() != TokenKind::Keyword(Keyword::And) {
+                if self.peek() != ExpressionTokenKind::Keyword(Keyword::And) {
                     return Err(self.syntax_error());
                 }
                 self.advance();
@@ -287,8 +287,8 @@ impl<'a> ExpressionParser<'a> {
 
     fn sign(&self) -> Option<ArithmeticOperator> {
         match self.peek() {
-            TokenKind::Symbol(OperatorSymbol::Plus) => Some(ArithmeticOperator::Plus),
-            TokenKind::Symbol(OperatorSymbol::Minus) => Some(ArithmeticOperator::Minus),
+            ExpressionTokenKind::Symbol(OperatorSymbol::Plus) => Some(ArithmeticOperator::Plus),
+            ExpressionTokenKind::Symbol(OperatorSymbol::Minus) => Some(ArithmeticOperator::Minus),
             _ => None,
         }
     }
@@ -325,24 +325,27 @@ impl<'a> ExpressionParser<'a> {
         match (frame, next) {
             (Some(ParserFrame::Not), _) => Ok(self.reduce(SyntaxNode::Not(term))),
             (Some(ParserFrame::And(left)), _) => Ok(self.reduce(SyntaxNode::And(left, term))),
-            (frame, TokenKind::Keyword(Keyword::And)) => {
+            (frame, ExpressionTokenKind::Keyword(Keyword::And)) => {
                 frames.extend(frame);
                 frames.push(ParserFrame::And(term));
                 self.advance();
                 Ok(NextParseStep::Expect)
             }
             (Some(ParserFrame::Or(left)), _) => Ok(self.reduce(SyntaxNode::Or(left, term))),
-            (frame, TokenKind::Keyword(Keyword::Or)) => {
+            (frame, ExpressionTokenKind::Keyword(Keyword::Or)) => {
                 frames.extend(frame);
                 frames.push(ParserFrame::Or(term));
                 self.advance();
                 Ok(NextParseStep::Expect)
             }
-            (Some(ParserFrame::Paren { .. }), TokenKind::Symbol(OperatorSymbol::Close)) => {
+            (
+                Some(ParserFrame::Paren { .. }),
+                ExpressionTokenKind::Symbol(OperatorSymbol::Close),
+            ) => {
                 self.advance();
                 self.close(term)
             }
-            (None, TokenKind::End) => Ok(NextParseStep::Done),
+            (None, ExpressionTokenKind::End) => Ok(NextParseStep::Done),
             _ => Err(self.syntax_error()),
         }
     }
@@ -383,16 +386,20 @@ fn operand_only(goal: GrammarProduction, frame: Option<&ParserFrame>) -> bool {
 
 /// Returns the parser's stack frame for the comparison that `token` begins, with `left` as its left operand. None if `token` is no
 /// comparison operator.
-fn comparison(token: TokenKind, left: SyntaxNodeId) -> Option<ParserFrame> {
+fn comparison(token: ExpressionTokenKind, left: SyntaxNodeId) -> Option<ParserFrame> {
     let comparator = match token {
-        TokenKind::Keyword(Keyword::Between) => return Some(ParserFrame::BetweenLow(left)),
-        TokenKind::Keyword(Keyword::In) => return Some(ParserFrame::In(left, Vec::new())),
-        TokenKind::Symbol(OperatorSymbol::Equal) => Comparator::Eq,
-        TokenKind::Symbol(OperatorSymbol::NotEqual) => Comparator::Ne,
-        TokenKind::Symbol(OperatorSymbol::Less) => Comparator::Lt,
-        TokenKind::Symbol(OperatorSymbol::LessEqual) => Comparator::Le,
-        TokenKind::Symbol(OperatorSymbol::Greater) => Comparator::Gt,
-        TokenKind::Symbol(OperatorSymbol::GreaterEqual) => Comparator::Ge,
+        ExpressionTokenKind::Keyword(Keyword::Between) => {
+            return Some(ParserFrame::BetweenLow(left));
+        }
+        ExpressionTokenKind::Keyword(Keyword::In) => {
+            return Some(ParserFrame::In(left, Vec::new()));
+        }
+        ExpressionTokenKind::Symbol(OperatorSymbol::Equal) => ExpressionComparator::Eq,
+        ExpressionTokenKind::Symbol(OperatorSymbol::NotEqual) => ExpressionComparator::Ne,
+        ExpressionTokenKind::Symbol(OperatorSymbol::Less) => ExpressionComparator::Lt,
+        ExpressionTokenKind::Symbol(OperatorSymbol::LessEqual) => ExpressionComparator::Le,
+        ExpressionTokenKind::Symbol(OperatorSymbol::Greater) => ExpressionComparator::Gt,
+        ExpressionTokenKind::Symbol(OperatorSymbol::GreaterEqual) => ExpressionComparator::Ge,
         _ => return None,
     };
     Some(ParserFrame::Compare(comparator, left))

@@ -12,7 +12,7 @@ use super::lexical_checks::check_path;
 use super::parser::ExpressionParser;
 use super::paths::{check_clashes, step_into};
 use super::placeholders::Placeholders;
-use super::resolve::resolve_path;
+use super::resolve_placeholders::resolve_path;
 use crate::{AttributeValue, DocumentPath, Item, PathStep, ValidationError};
 
 /// The projected paths. None is a prefix of another.

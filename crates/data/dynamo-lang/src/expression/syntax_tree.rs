@@ -10,7 +10,7 @@ pub(crate) type SyntaxNodeId = usize;
 
 /// A comparison operator of a DynamoDB expression.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Comparator {
+pub(crate) enum ExpressionComparator {
     /// `=`.
     Eq,
     /// Not equal: `<>`.
@@ -25,33 +25,33 @@ pub(crate) enum Comparator {
     Ge,
 }
 
-impl Comparator {
+impl ExpressionComparator {
     /// The comparator's source text.
     pub(crate) fn text(self) -> &'static str {
         match self {
-            Comparator::Eq => "=",
-            Comparator::Ne => "<>",
-            Comparator::Lt => "<",
-            Comparator::Le => "<=",
-            Comparator::Gt => ">",
-            Comparator::Ge => ">=",
+            ExpressionComparator::Eq => "=",
+            ExpressionComparator::Ne => "<>",
+            ExpressionComparator::Lt => "<",
+            ExpressionComparator::Le => "<=",
+            ExpressionComparator::Gt => ">",
+            ExpressionComparator::Ge => ">=",
         }
     }
 
     /// The equivalent comparator for swapped operands.
-    pub(crate) fn mirrored(self) -> Comparator {
+    pub(crate) fn mirrored(self) -> ExpressionComparator {
         match self {
-            Comparator::Lt => Comparator::Gt,
-            Comparator::Le => Comparator::Ge,
-            Comparator::Gt => Comparator::Lt,
-            Comparator::Ge => Comparator::Le,
+            ExpressionComparator::Lt => ExpressionComparator::Gt,
+            ExpressionComparator::Le => ExpressionComparator::Ge,
+            ExpressionComparator::Gt => ExpressionComparator::Lt,
+            ExpressionComparator::Ge => ExpressionComparator::Le,
             same => same,
         }
     }
 
     /// Whether this operator is `<`, `<=`, `>` or `>=`, as opposed to `=` or `<>`.
     pub(crate) fn is_ordering(self) -> bool {
-        !matches!(self, Comparator::Eq | Comparator::Ne)
+        !matches!(self, ExpressionComparator::Eq | ExpressionComparator::Ne)
     }
 }
 
@@ -97,7 +97,7 @@ pub(crate) enum SyntaxNode {
     /// A subexpression in parentheses.
     Paren(SyntaxNodeId),
     /// `a = b`.
-    Compare(Comparator, SyntaxNodeId, SyntaxNodeId),
+    Compare(ExpressionComparator, SyntaxNodeId, SyntaxNodeId),
     /// `a BETWEEN b AND c`.
     Between(SyntaxNodeId, SyntaxNodeId, SyntaxNodeId),
     /// `a IN (b, …)`.

@@ -60,7 +60,7 @@ pub struct ParsedUpdate {
 
 /// The result of applying a DynamoDB update expression to an item.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct UpdatedItem {
+pub struct UpdateExpressionResult {
     /// The item after the update.
     pub item: Item,
     /// Whether the item exists after the update. An update that only removes or deletes does not create a missing item.
@@ -88,7 +88,11 @@ impl ParsedUpdate {
     ///
     /// # Errors
     /// When an attribute that the update needs is missing or has the wrong type.
-    pub fn apply(&self, old: Option<&Item>, key: &Item) -> Result<UpdatedItem, ValidationError> {
+    pub fn apply(
+        &self,
+        old: Option<&Item>,
+        key: &Item,
+    ) -> Result<UpdateExpressionResult, ValidationError> {
         update_apply::apply(self, old, key)
     }
 

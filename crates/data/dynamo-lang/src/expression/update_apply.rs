@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use super::paths::{find, step_into};
 use super::projection::Projection;
 use super::syntax_tree::ArithmeticOperator;
-use super::update::{ParsedUpdate, SetValueInstruction, UpdateExpressionAction, UpdatedItem};
+use super::update::{
+    ParsedUpdate, SetValueInstruction, UpdateExpressionAction, UpdateExpressionResult,
+};
 use crate::{AttributeValue, DocumentPath, Item, PathStep, ValidationError};
 
 /// An error that only evaluation against an item can find.
@@ -40,7 +42,7 @@ impl UpdateEvalError {
 
 /// The change to one document path that results from evaluating one action of an update expression.
 #[derive(Debug)]
-enum PathWrite {
+enum EvaluatedPathChange {
     Put(AttributeValue),
     Remove,
     Nothing,
@@ -51,13 +53,13 @@ pub(crate) fn apply(
     update: &ParsedUpdate,
     old: Option<&Item>,
     key: &Item,
-) -> Result<UpdatedItem, ValidationError> {
+) -> Result<UpdateExpressionResult, ValidationError> {
     let before = old.unwrap_or(key);
     if old.is_none() && !makes_item(update) {
         // The item does not exist, and the update only removes things. AWS accepts that, even with an invalid document path.
-        return Ok(UpdatedItem {
+        return Ok(UpdateExpressionResult {
             item: key.clone(),
-            ..UpdatedItem::default()
+            ..UpdateExpressionResult::default()
         });
     }
     if update
@@ -67,7 +69,7 @@ pub(crate) fn apply(
     {
         return Err(invalid_path());
     }
-    let writes: Vec<Result<PathWrite, UpdateEvalError>> = update
+    let writes: Vec<Result<EvaluatedPathChange, UpdateEvalError>> = update
         .actions
         .iter()
         .map(|action| work_out(update, action, before))
@@ -102,7 +104,7 @@ fn invalid_path() -> ValidationError {
 fn check_sections(
     update: &ParsedUpdate,
     before: &Item,
-    writes: &[Result<PathWrite, UpdateEvalError>],
+    writes: &[Result<EvaluatedPathChange, UpdateEvalError>],
 ) -> Result<(), ValidationError> {
     let mut end = update.actions.len();
     while end > 0 {
@@ -156,25 +158,25 @@ fn work_out(
     update: &ParsedUpdate,
     action: &UpdateExpressionAction,
     before: &Item,
-) -> Result<PathWrite, UpdateEvalError> {
+) -> Result<EvaluatedPathChange, UpdateEvalError> {
     match action {
         UpdateExpressionAction::Set(_, steps) => {
-            evaluate(update, steps, before).map(PathWrite::Put)
+            evaluate(update, steps, before).map(EvaluatedPathChange::Put)
         }
-        UpdateExpressionAction::Remove(_) => Ok(PathWrite::Remove),
+        UpdateExpressionAction::Remove(_) => Ok(EvaluatedPathChange::Remove),
         UpdateExpressionAction::Add(path, id) => {
             let value = value_of(update, *id)?;
             match find(before, path) {
-                None => Ok(PathWrite::Put(value.clone())),
+                None => Ok(EvaluatedPathChange::Put(value.clone())),
                 Some(AttributeValue::L(old)) if update.legacy => append(old, value),
-                Some(old) => add(old, value).map(PathWrite::Put),
+                Some(old) => add(old, value).map(EvaluatedPathChange::Put),
             }
         }
         UpdateExpressionAction::Delete(path, id) => match find(before, path) {
-            None => Ok(PathWrite::Nothing),
+            None => Ok(EvaluatedPathChange::Nothing),
             Some(old) => {
                 let left = subtract(old, value_of(update, *id)?)?;
-                Ok(left.map_or(PathWrite::Remove, PathWrite::Put))
+                Ok(left.map_or(EvaluatedPathChange::Remove, EvaluatedPathChange::Put))
             }
         },
     }
@@ -186,9 +188,14 @@ fn value_of(update: &ParsedUpdate, id: usize) -> Result<&AttributeValue, UpdateE
 }
 
 /// Appends a list to a list, as `ADD` does in the legacy `AttributeUpdates`.
-fn append(old: &[AttributeValue], value: &AttributeValue) -> Result<PathWrite, UpdateEvalError> {
+fn append(
+    old: &[AttributeValue],
+    value: &AttributeValue,
+) -> Result<EvaluatedPathChange, UpdateEvalError> {
     match value {
-        AttributeValue::L(more) => Ok(PathWrite::Put(AttributeValue::L([old, more].concat()))),
+        AttributeValue::L(more) => Ok(EvaluatedPathChange::Put(AttributeValue::L(
+            [old, more].concat(),
+        ))),
         _ => Err(UpdateEvalError::Type),
     }
 }
@@ -248,11 +255,15 @@ fn arithmetic(
         .map_err(|fault| UpdateEvalError::Number(fault.to_string()))
 }
 
-type ValueResult = Result<AttributeValue, UpdateEvalError>;
+type UpdateValueResult = Result<AttributeValue, UpdateEvalError>;
 
 /// Computes the value that SET assigns. Errors go on the stack like values, because `if_not_exists` may discard them.
-fn evaluate(update: &ParsedUpdate, steps: &[SetValueInstruction], before: &Item) -> ValueResult {
-    let mut stack: Vec<ValueResult> = Vec::new();
+fn evaluate(
+    update: &ParsedUpdate,
+    steps: &[SetValueInstruction],
+    before: &Item,
+) -> UpdateValueResult {
+    let mut stack: Vec<UpdateValueResult> = Vec::new();
     for step in steps {
         let value = match step {
             SetValueInstruction::Value(id) => value_of(update, *id).cloned(),
@@ -283,16 +294,16 @@ fn evaluate(update: &ParsedUpdate, steps: &[SetValueInstruction], before: &Item)
     pop(&mut stack)
 }
 
-fn pop(stack: &mut Vec<ValueResult>) -> ValueResult {
+fn pop(stack: &mut Vec<UpdateValueResult>) -> UpdateValueResult {
     stack.pop().unwrap_or(Err(UpdateEvalError::Absent))
 }
 
 /// Pops two operands and combines them. An error in the first operand takes precedence.
 fn combine_operands(
-    stack: &mut Vec<ValueResult>,
+    stack: &mut Vec<UpdateValueResult>,
     is_right: fn(&AttributeValue) -> bool,
-    combine: impl FnOnce(AttributeValue, AttributeValue) -> ValueResult,
-) -> ValueResult {
+    combine: impl FnOnce(AttributeValue, AttributeValue) -> UpdateValueResult,
+) -> UpdateValueResult {
     let second = pop(stack);
     let first = pop(stack)?;
     if !is_right(&first) {
@@ -322,13 +333,13 @@ struct ListWrites {
 
 /// Applies all writes to the item. Lists come last, the longest paths first, so that a removal shifts no element that is still to
 /// be written.
-fn write_all(item: &mut Item, writes: Vec<(&DocumentPath, PathWrite)>) {
+fn write_all(item: &mut Item, writes: Vec<(&DocumentPath, EvaluatedPathChange)>) {
     let mut lists: BTreeMap<(&str, &[PathStep]), ListWrites> = BTreeMap::new();
     for (path, write) in writes {
         let value = match write {
-            PathWrite::Nothing => continue,
-            PathWrite::Put(value) => Some(value),
-            PathWrite::Remove => None,
+            EvaluatedPathChange::Nothing => continue,
+            EvaluatedPathChange::Put(value) => Some(value),
+            EvaluatedPathChange::Remove => None,
         };
         match path.steps.split_last() {
             None => put(item, &path.attribute, value),
@@ -406,11 +417,11 @@ fn makes_item(update: &ParsedUpdate) -> bool {
     update.actions.is_empty() || update.actions.iter().any(puts)
 }
 
-fn report(update: &ParsedUpdate, old: Option<&Item>, item: Item) -> UpdatedItem {
+fn report(update: &ParsedUpdate, old: Option<&Item>, item: Item) -> UpdateExpressionResult {
     let paths: Vec<DocumentPath> = update.touched().cloned().collect();
     let projection = Projection::of(paths);
     let found = |item: &Item| Some(projection.project(item)).filter(|found| !found.is_empty());
-    UpdatedItem {
+    UpdateExpressionResult {
         stored: true,
         updated_old: old.and_then(found),
         updated_new: found(&item),

@@ -5,32 +5,32 @@
 
 use super::condition_builder::{path_required, type_error};
 use super::kind::ExpressionKind;
-use super::lexer::{Keyword, OperatorSymbol, TokenKind};
+use super::lexer::{ExpressionTokenKind, Keyword, OperatorSymbol};
 use super::lexical_checks::{check_nodes, check_operand_count, check_operators, check_path};
 use super::parser::ExpressionParser;
 use super::paths::{check_clashes, describe};
 use super::placeholders::Placeholders;
-use super::resolve::{ConstantTable, resolve_path};
+use super::resolve_placeholders::{ConstantTable, resolve_path};
 use super::syntax_tree::{RawPathStep, SyntaxNode, SyntaxNodeId};
 use super::update::{ParsedUpdate, SetValueInstruction, UpdateExpressionAction};
 use crate::{AttributeValue, DocumentPath, ValidationError};
 
 /// The four clauses of an update: SET, REMOVE, ADD and DELETE.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum UpdateClause {
+enum UpdateClauseKind {
     Set,
     Remove,
     Add,
     Delete,
 }
 
-impl UpdateClause {
+impl UpdateClauseKind {
     fn name(self) -> &'static str {
         match self {
-            UpdateClause::Set => "SET",
-            UpdateClause::Remove => "REMOVE",
-            UpdateClause::Add => "ADD",
-            UpdateClause::Delete => "DELETE",
+            UpdateClauseKind::Set => "SET",
+            UpdateClauseKind::Remove => "REMOVE",
+            UpdateClauseKind::Add => "ADD",
+            UpdateClauseKind::Delete => "DELETE",
         }
     }
 }
@@ -47,7 +47,7 @@ enum RawActionValue {
 
 #[derive(Debug)]
 struct RawUpdateAction {
-    section: UpdateClause,
+    section: UpdateClauseKind,
     /// The position of the action's clause in the update expression, which tells a repeated SET clause from the first.
     occurrence: usize,
     path: Vec<RawPathStep>,
@@ -71,10 +71,10 @@ fn parse_sections(parser: &mut ExpressionParser<'_>) -> Result<Vec<RawUpdateActi
     let mut occurrence = 0;
     loop {
         let section = match parser.peek() {
-            TokenKind::Keyword(Keyword::Set) => UpdateClause::Set,
-            TokenKind::Keyword(Keyword::Remove) => UpdateClause::Remove,
-            TokenKind::Keyword(Keyword::Add) => UpdateClause::Add,
-            TokenKind::Keyword(Keyword::Delete) => UpdateClause::Delete,
+            ExpressionTokenKind::Keyword(Keyword::Set) => UpdateClauseKind::Set,
+            ExpressionTokenKind::Keyword(Keyword::Remove) => UpdateClauseKind::Remove,
+            ExpressionTokenKind::Keyword(Keyword::Add) => UpdateClauseKind::Add,
+            ExpressionTokenKind::Keyword(Keyword::Delete) => UpdateClauseKind::Delete,
             _ => return Err(parser.syntax_error()),
         };
         parser.advance();
@@ -92,7 +92,7 @@ fn parse_sections(parser: &mut ExpressionParser<'_>) -> Result<Vec<RawUpdateActi
             }
         }
         occurrence += 1;
-        if parser.peek() == TokenKind::End {
+        if parser.peek() == ExpressionTokenKind::End {
             return Ok(actions);
         }
     }
@@ -100,12 +100,14 @@ fn parse_sections(parser: &mut ExpressionParser<'_>) -> Result<Vec<RawUpdateActi
 
 fn parse_value(
     parser: &mut ExpressionParser<'_>,
-    section: UpdateClause,
+    section: UpdateClauseKind,
 ) -> Result<RawActionValue, String> {
     match section {
-        UpdateClause::Remove => Ok(RawActionValue::Nothing),
-        UpdateClause::Add | UpdateClause::Delete => parser.value().map(RawActionValue::Placeholder),
-        UpdateClause::Set => {
+        UpdateClauseKind::Remove => Ok(RawActionValue::Nothing),
+        UpdateClauseKind::Add | UpdateClauseKind::Delete => {
+            parser.value().map(RawActionValue::Placeholder)
+        }
+        UpdateClauseKind::Set => {
             parser.expect(OperatorSymbol::Equal)?;
             let from = parser.tree.len();
             parser
@@ -151,7 +153,7 @@ fn check(
 
 /// Runs the lexical checks on each clause, and rejects a repeated clause.
 fn check_sections(parser: &ExpressionParser<'_>, raw: &[RawUpdateAction]) -> Result<(), String> {
-    let mut seen: Vec<UpdateClause> = Vec::new();
+    let mut seen: Vec<UpdateClauseKind> = Vec::new();
     for first in raw {
         if seen.contains(&first.section) {
             continue;
@@ -212,7 +214,7 @@ fn resolve_action<'a>(
 ) -> Result<UpdateExpressionAction, String> {
     match (&action.value, action.section) {
         (RawActionValue::Nodes(from, root), _) => {
-            let mut resolver = ValueResolver {
+            let mut resolver = SetValueCompiler {
                 parser,
                 from: *from,
                 values,
@@ -232,7 +234,7 @@ fn resolve_action<'a>(
             let id = values.resolve(parser.tokens.text_of(*token), placeholders)?;
             check_set_operand(section, values.get(id))?;
             Ok(match section {
-                UpdateClause::Add => UpdateExpressionAction::Add(path, id),
+                UpdateClauseKind::Add => UpdateExpressionAction::Add(path, id),
                 _ => UpdateExpressionAction::Delete(path, id),
             })
         }
@@ -241,10 +243,10 @@ fn resolve_action<'a>(
 }
 
 /// Validates an operand's type: ADD takes numbers and sets, DELETE only sets. AWS's message uses the long type names here.
-fn check_set_operand(section: UpdateClause, value: &AttributeValue) -> Result<(), String> {
+fn check_set_operand(section: UpdateClauseKind, value: &AttributeValue) -> Result<(), String> {
     let found = match value {
         AttributeValue::SS(_) | AttributeValue::NS(_) | AttributeValue::BS(_) => return Ok(()),
-        AttributeValue::N(_) if section == UpdateClause::Add => return Ok(()),
+        AttributeValue::N(_) if section == UpdateClauseKind::Add => return Ok(()),
         AttributeValue::N(_) => "NUMBER",
         AttributeValue::S(_) => "STRING",
         AttributeValue::B(_) => "BINARY",
@@ -267,14 +269,14 @@ struct CompiledSetValue {
     type_name: Option<&'static str>,
 }
 
-struct ValueResolver<'a, 'v> {
+struct SetValueCompiler<'a, 'v> {
     parser: &'a ExpressionParser<'a>,
     from: SyntaxNodeId,
     values: &'v mut ConstantTable<'a>,
     shapes: Vec<Option<CompiledSetValue>>,
 }
 
-impl ValueResolver<'_, '_> {
+impl SetValueCompiler<'_, '_> {
     fn visit(
         &mut self,
         id: SyntaxNodeId,

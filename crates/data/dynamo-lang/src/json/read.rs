@@ -9,13 +9,15 @@ use serde::Deserialize;
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::sets::{binaries, numbers, strings};
-use super::{NESTING_MAX, WireItem, WireValue, WireValues, serialization, validation};
+use super::{NESTING_MAX, WireExpressionValues, WireItem, WireValue, serialization, validation};
 use crate::number::Number;
 use crate::value::AttributeValue;
 
 impl<'de> Deserialize<'de> for WireValue {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<WireValue, D::Error> {
-        ValueSeed { level: 1 }.deserialize(from).map(WireValue)
+        AttributeValueSeed { level: 1 }
+            .deserialize(from)
+            .map(WireValue)
     }
 }
 
@@ -30,13 +32,13 @@ impl<'de> Deserialize<'de> for WireItem {
     }
 }
 
-impl<'de> Deserialize<'de> for WireValues {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<WireValues, D::Error> {
+impl<'de> Deserialize<'de> for WireExpressionValues {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<WireExpressionValues, D::Error> {
         let placeholders = AttributeMapSeed {
             level: 1,
             named: false,
         };
-        placeholders.deserialize(from).map(WireValues)
+        placeholders.deserialize(from).map(WireExpressionValues)
     }
 }
 
@@ -160,11 +162,11 @@ macro_rules! refuse {
 
 /// Reads a value that stands `level` levels deep.
 #[derive(Clone, Copy)]
-struct ValueSeed {
+struct AttributeValueSeed {
     level: usize,
 }
 
-impl<'de> DeserializeSeed<'de> for ValueSeed {
+impl<'de> DeserializeSeed<'de> for AttributeValueSeed {
     type Value = AttributeValue;
 
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<AttributeValue, D::Error> {
@@ -178,7 +180,7 @@ impl<'de> DeserializeSeed<'de> for ValueSeed {
     }
 }
 
-impl<'de> Visitor<'de> for ValueSeed {
+impl<'de> Visitor<'de> for AttributeValueSeed {
     type Value = AttributeValue;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -251,7 +253,7 @@ impl<'de> Visitor<'de> for TaggedValueSeed {
                 true => AttributeValue::Null,
                 false => return Err(validation(NOT_TRUE)),
             },
-            AttributeTypeTag::L => AttributeValue::L(array(ValueSeed { level }, from)?),
+            AttributeTypeTag::L => AttributeValue::L(array(AttributeValueSeed { level }, from)?),
             AttributeTypeTag::M => {
                 AttributeValue::M(AttributeMapSeed { level, named: true }.deserialize(from)?)
             }
@@ -318,7 +320,7 @@ impl<'de> Visitor<'de> for AttributeMapSeed {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
         let mut fields = BTreeMap::new();
-        let value = ValueSeed { level: self.level };
+        let value = AttributeValueSeed { level: self.level };
         while let Some(name) = map.next_key::<String>()? {
             if name.is_empty() && self.named {
                 return Err(validation("Empty attribute name"));

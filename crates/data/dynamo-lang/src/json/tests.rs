@@ -1,6 +1,6 @@
 //! JSON round trips of values, and AWS's messages for invalid ones.
 
-use super::{JsonError, read_item, read_value, write_item, write_value};
+use super::{AttributeValueJsonError, read_item, read_value, write_item, write_value};
 
 fn round(json: &str) -> String {
     let mut out = Vec::new();
@@ -10,14 +10,14 @@ fn round(json: &str) -> String {
 
 fn validation_of(json: &str) -> String {
     match read_value(json.as_bytes()) {
-        Err(JsonError::Validation(e)) => e.message,
+        Err(AttributeValueJsonError::Validation(e)) => e.message,
         other => panic!("{other:?}"),
     }
 }
 
 fn serialization_of(json: &str) -> String {
     match read_value(json.as_bytes()) {
-        Err(JsonError::Serialization(words)) => words,
+        Err(AttributeValueJsonError::Serialization(words)) => words,
         other => panic!("{other:?}"),
     }
 }
@@ -129,7 +129,10 @@ fn wrong_json_is_a_serialization_error() {
     ] {
         assert_eq!(serialization_of(json), words, "{json}");
     }
-    assert!(matches!(read_value(b"{"), Err(JsonError::Syntax(_))));
+    assert!(matches!(
+        read_value(b"{"),
+        Err(AttributeValueJsonError::Syntax(_))
+    ));
 }
 
 #[test]
@@ -157,5 +160,8 @@ fn an_item_is_an_object_of_values() {
     let mut out = Vec::new();
     write_item(&read_item(json).unwrap(), &mut out);
     assert_eq!(out, json);
-    assert!(matches!(read_item(b"[]"), Err(JsonError::Serialization(_))));
+    assert!(matches!(
+        read_item(b"[]"),
+        Err(AttributeValueJsonError::Serialization(_))
+    ));
 }

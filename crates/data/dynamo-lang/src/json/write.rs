@@ -5,53 +5,53 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use serde::ser::{SerializeMap, SerializeSeq, Serializer};
 
-use super::{ItemRef, ValueRef, WireItem, WireValue};
+use super::{AttributeValueAsJson, ItemAsJson, WireItem, WireValue};
 use crate::number::Number;
 use crate::value::AttributeValue;
 
 impl Serialize for WireValue {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        ValueRef(&self.0).serialize(to)
+        AttributeValueAsJson(&self.0).serialize(to)
     }
 }
 
 impl Serialize for WireItem {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        ItemRef(&self.0).serialize(to)
+        ItemAsJson(&self.0).serialize(to)
     }
 }
 
-impl Serialize for ItemRef<'_> {
+impl Serialize for ItemAsJson<'_> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let mut map = to.serialize_map(Some(self.0.len()))?;
         for (name, value) in self.0 {
-            map.serialize_entry(name, &ValueRef(value))?;
+            map.serialize_entry(name, &AttributeValueAsJson(value))?;
         }
         map.end()
     }
 }
 
-impl Serialize for ValueRef<'_> {
+impl Serialize for AttributeValueAsJson<'_> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let mut map = to.serialize_map(Some(1))?;
         let tag = self.0.type_name();
         match self.0 {
             AttributeValue::S(text) => map.serialize_entry(tag, text)?,
             AttributeValue::N(number) => map.serialize_entry(tag, &NumberAsText(number))?,
-            AttributeValue::B(bytes) => map.serialize_entry(tag, &Base64(bytes))?,
+            AttributeValue::B(bytes) => map.serialize_entry(tag, &BytesAsBase64(bytes))?,
             AttributeValue::SS(set) => map.serialize_entry(tag, set)?,
             AttributeValue::NS(set) => {
                 map.serialize_entry(tag, &IteratorAsArray(set.iter().map(NumberAsText)))?
             }
             AttributeValue::BS(set) => {
-                map.serialize_entry(tag, &IteratorAsArray(set.iter().map(|b| Base64(b))))?;
+                map.serialize_entry(tag, &IteratorAsArray(set.iter().map(|b| BytesAsBase64(b))))?;
             }
             AttributeValue::Bool(truth) => map.serialize_entry(tag, truth)?,
             AttributeValue::Null => map.serialize_entry(tag, &true)?,
             AttributeValue::L(list) => {
-                map.serialize_entry(tag, &IteratorAsArray(list.iter().map(ValueRef)))?
+                map.serialize_entry(tag, &IteratorAsArray(list.iter().map(AttributeValueAsJson)))?
             }
-            AttributeValue::M(fields) => map.serialize_entry(tag, &ItemRef(fields))?,
+            AttributeValue::M(fields) => map.serialize_entry(tag, &ItemAsJson(fields))?,
         }
         map.end()
     }
@@ -66,9 +66,9 @@ impl Serialize for NumberAsText<'_> {
     }
 }
 
-struct Base64<'a>(&'a [u8]);
+struct BytesAsBase64<'a>(&'a [u8]);
 
-impl Serialize for Base64<'_> {
+impl Serialize for BytesAsBase64<'_> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         to.serialize_str(&STANDARD.encode(self.0))
     }

@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::operator::{ComparisonOperator, ConditionalOperator, invalid};
-use crate::expression::{Comparator, ConditionInstruction, ConditionPredicate, Operand};
+use super::operator::{LegacyComparisonOperator, LegacyConditionalOperator, invalid};
+use crate::expression::{ConditionInstruction, ConditionPredicate, ExpressionComparator, Operand};
 use crate::{AttributeValue, Condition, DocumentPath, ValidationError};
 
 /// One comparison of a filter or of key conditions.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct LegacyCondition {
     /// The comparison operator.
-    pub operator: ComparisonOperator,
+    pub operator: LegacyComparisonOperator,
     /// The operands, from `AttributeValueList`.
     pub values: Vec<AttributeValue>,
 }
@@ -22,8 +22,8 @@ pub struct LegacyCondition {
 /// One entry of DynamoDB's legacy `Expected` parameter, before validation.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct LegacyExpectedEntry {
-    /// The `ComparisonOperator` field of the `Expected` entry.
-    pub operator: Option<ComparisonOperator>,
+    /// The `LegacyComparisonOperator` field of the `Expected` entry.
+    pub operator: Option<LegacyComparisonOperator>,
     /// The `AttributeValueList` field of the `Expected` entry: the operands of its comparison.
     pub values: Option<Vec<AttributeValue>>,
     /// The `Value` field of the `Expected` entry: the value that the attribute must have.
@@ -51,7 +51,7 @@ impl LegacyExpectedEntry {
             .or(self.value.clone().map(|value| vec![value]));
         let needs_none = matches!(
             operator,
-            ComparisonOperator::Null | ComparisonOperator::NotNull
+            LegacyComparisonOperator::Null | LegacyComparisonOperator::NotNull
         );
         let Some(values) = values.or(needs_none.then(Vec::new)) else {
             return refuse(format!(
@@ -63,7 +63,7 @@ impl LegacyExpectedEntry {
         Ok(LegacyCondition { operator, values })
     }
 
-    /// Translates an `Expected` entry that has no `ComparisonOperator`. Such an entry requires either a given value or an absent
+    /// Translates an `Expected` entry that has no `LegacyComparisonOperator`. Such an entry requires either a given value or an absent
     /// attribute.
     fn existence(&self, attribute: &str) -> Result<LegacyCondition, ValidationError> {
         let refuse = |what: String| Err(invalid(&format!("{what} for Attribute: {attribute}")));
@@ -77,7 +77,7 @@ impl LegacyExpectedEntry {
                 refuse("Value cannot be used when Exists is false".to_owned())
             }
             (Some(false), None) => Ok(LegacyCondition {
-                operator: ComparisonOperator::Null,
+                operator: LegacyComparisonOperator::Null,
                 values: Vec::new(),
             }),
             (exists, None) => {
@@ -85,7 +85,7 @@ impl LegacyExpectedEntry {
                 refuse(format!("Value must be provided when Exists is {exists}"))
             }
             (_, Some(value)) => Ok(LegacyCondition {
-                operator: ComparisonOperator::Eq,
+                operator: LegacyComparisonOperator::Eq,
                 values: vec![value.clone()],
             }),
         }
@@ -98,7 +98,7 @@ impl LegacyExpectedEntry {
 /// When AWS refuses an entry, or an operator joins fewer than two.
 pub fn expected(
     expectations: &BTreeMap<String, LegacyExpectedEntry>,
-    joined: Option<ConditionalOperator>,
+    joined: Option<LegacyConditionalOperator>,
 ) -> Result<Condition, ValidationError> {
     check_joined(expectations.len(), joined)?;
     let mut comparisons = BTreeMap::new();
@@ -114,7 +114,7 @@ pub fn expected(
 /// As `expected`.
 pub fn filter(
     comparisons: &BTreeMap<String, LegacyCondition>,
-    joined: Option<ConditionalOperator>,
+    joined: Option<LegacyConditionalOperator>,
 ) -> Result<Condition, ValidationError> {
     check_joined(comparisons.len(), joined)?;
     for comparison in comparisons.values() {
@@ -127,7 +127,7 @@ pub fn filter(
 /// `Expected`.
 pub(super) fn check_joined(
     count: usize,
-    joined: Option<ConditionalOperator>,
+    joined: Option<LegacyConditionalOperator>,
 ) -> Result<(), ValidationError> {
     let message = match (joined, count) {
         (Some(_), 0) => "ConditionalOperator cannot be used without Filter or Expected",
@@ -141,15 +141,15 @@ pub(super) fn check_joined(
 
 fn join(
     comparisons: &BTreeMap<String, LegacyCondition>,
-    joined: Option<ConditionalOperator>,
+    joined: Option<LegacyConditionalOperator>,
 ) -> Condition {
     let mut condition = Condition::default();
     for (number, (attribute, comparison)) in comparisons.iter().enumerate() {
         add(&mut condition, attribute, comparison);
         if number > 0 {
             condition.steps.push(match joined.unwrap_or_default() {
-                ConditionalOperator::And => ConditionInstruction::And,
-                ConditionalOperator::Or => ConditionInstruction::Or,
+                LegacyConditionalOperator::And => ConditionInstruction::And,
+                LegacyConditionalOperator::Or => ConditionInstruction::Or,
             });
         }
     }
@@ -165,24 +165,24 @@ fn add(condition: &mut Condition, attribute: &str, comparison: &LegacyCondition)
     let value = Operand::Value(first);
     let compare = |comparator, value| ConditionPredicate::Compare(comparator, operand(), value);
     let test = match comparison.operator {
-        ComparisonOperator::Eq => compare(Comparator::Eq, value),
-        ComparisonOperator::Ne => compare(Comparator::Ne, value),
-        ComparisonOperator::Le => compare(Comparator::Le, value),
-        ComparisonOperator::Lt => compare(Comparator::Lt, value),
-        ComparisonOperator::Ge => compare(Comparator::Ge, value),
-        ComparisonOperator::Gt => compare(Comparator::Gt, value),
-        ComparisonOperator::NotNull => ConditionPredicate::Exists(path),
-        ComparisonOperator::Null => ConditionPredicate::Missing(path),
-        ComparisonOperator::Contains => ConditionPredicate::Contains(operand(), value),
-        ComparisonOperator::BeginsWith => ConditionPredicate::BeginsWith(operand(), value),
-        ComparisonOperator::Between => {
+        LegacyComparisonOperator::Eq => compare(ExpressionComparator::Eq, value),
+        LegacyComparisonOperator::Ne => compare(ExpressionComparator::Ne, value),
+        LegacyComparisonOperator::Le => compare(ExpressionComparator::Le, value),
+        LegacyComparisonOperator::Lt => compare(ExpressionComparator::Lt, value),
+        LegacyComparisonOperator::Ge => compare(ExpressionComparator::Ge, value),
+        LegacyComparisonOperator::Gt => compare(ExpressionComparator::Gt, value),
+        LegacyComparisonOperator::NotNull => ConditionPredicate::Exists(path),
+        LegacyComparisonOperator::Null => ConditionPredicate::Missing(path),
+        LegacyComparisonOperator::Contains => ConditionPredicate::Contains(operand(), value),
+        LegacyComparisonOperator::BeginsWith => ConditionPredicate::BeginsWith(operand(), value),
+        LegacyComparisonOperator::Between => {
             ConditionPredicate::Between(operand(), value, Operand::Value(first + 1))
         }
-        ComparisonOperator::In => {
+        LegacyComparisonOperator::In => {
             let end = condition.values.len();
             ConditionPredicate::In(operand(), (first..end).map(Operand::Value).collect())
         }
-        ComparisonOperator::NotContains => {
+        LegacyComparisonOperator::NotContains => {
             // NOT_CONTAINS is false for a missing attribute.
             let contains = ConditionPredicate::Contains(operand(), value);
             condition.steps.extend([

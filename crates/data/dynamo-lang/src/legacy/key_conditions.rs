@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use super::conditions::LegacyCondition;
-use super::operator::ComparisonOperator;
-use crate::{AttributeValue, KeyCondition, SortCondition, ValidationError};
+use super::operator::LegacyComparisonOperator;
+use crate::{AttributeValue, KeyCondition, SortKeyCondition, ValidationError};
 
 /// Translates legacy `KeyConditions` into a key condition. The hash and range attributes are listed in schema order.
 ///
@@ -38,29 +38,29 @@ pub fn key_conditions(
                 ));
             }
             // Add a dummy condition for a non-key attribute, so that `bind` reports AWS's error about the key schema.
-            None => sorts.push((name.clone(), SortCondition::Eq(AttributeValue::Null))),
+            None => sorts.push((name.clone(), SortKeyCondition::Eq(AttributeValue::Null))),
         }
     }
     KeyCondition::bind(sorts, hash_names, range_names)
 }
 
 /// Translates a legacy comparison into a key condition. `None` if its operator is not indexable.
-fn sort_condition(condition: &LegacyCondition) -> Option<SortCondition> {
+fn sort_condition(condition: &LegacyCondition) -> Option<SortKeyCondition> {
     let mut values = condition.values.iter().cloned();
     let value = values.next()?;
     Some(match condition.operator {
-        ComparisonOperator::Eq => SortCondition::Eq(value),
-        ComparisonOperator::Le => SortCondition::Le(value),
-        ComparisonOperator::Lt => SortCondition::Lt(value),
-        ComparisonOperator::Ge => SortCondition::Ge(value),
-        ComparisonOperator::Gt => SortCondition::Gt(value),
-        ComparisonOperator::BeginsWith => SortCondition::BeginsWith(value),
-        ComparisonOperator::Between => SortCondition::Between(value, values.next()?),
-        ComparisonOperator::Ne
-        | ComparisonOperator::NotNull
-        | ComparisonOperator::Null
-        | ComparisonOperator::Contains
-        | ComparisonOperator::NotContains
-        | ComparisonOperator::In => return None,
+        LegacyComparisonOperator::Eq => SortKeyCondition::Eq(value),
+        LegacyComparisonOperator::Le => SortKeyCondition::Le(value),
+        LegacyComparisonOperator::Lt => SortKeyCondition::Lt(value),
+        LegacyComparisonOperator::Ge => SortKeyCondition::Ge(value),
+        LegacyComparisonOperator::Gt => SortKeyCondition::Gt(value),
+        LegacyComparisonOperator::BeginsWith => SortKeyCondition::BeginsWith(value),
+        LegacyComparisonOperator::Between => SortKeyCondition::Between(value, values.next()?),
+        LegacyComparisonOperator::Ne
+        | LegacyComparisonOperator::NotNull
+        | LegacyComparisonOperator::Null
+        | LegacyComparisonOperator::Contains
+        | LegacyComparisonOperator::NotContains
+        | LegacyComparisonOperator::In => return None,
     })
 }

@@ -14,6 +14,6 @@ mod tests;
 
 pub use conditions::{LegacyCondition, LegacyExpectedEntry, expected, filter};
 pub use key_conditions::key_conditions;
-pub use operator::{ComparisonOperator, ConditionalOperator};
+pub use operator::{LegacyComparisonOperator, LegacyConditionalOperator};
 pub use parameters::{UsedRequestParameters, attributes_to_get, check_parameters};
-pub use updates::{AttributeUpdate, UpdateAction, attribute_updates};
+pub use updates::{LegacyAttributeUpdate, LegacyUpdateAction, attribute_updates};

@@ -1,4 +1,4 @@
-//! `ComparisonOperator` and what each takes.
+//! `LegacyComparisonOperator` and what each takes.
 //!
 //! Owns the numbers and types of arguments. Must not know which parameter a comparison stands in.
 
@@ -12,7 +12,7 @@ use crate::{AttributeValue, ValidationError};
 
 /// The legacy request parameter `ConditionalOperator`, which joins the comparisons of `Expected`, `QueryFilter` or `ScanFilter`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ConditionalOperator {
+pub enum LegacyConditionalOperator {
     /// All comparisons must hold. This is AWS's default.
     #[default]
     And,
@@ -20,21 +20,21 @@ pub enum ConditionalOperator {
     Or,
 }
 
-impl FromStr for ConditionalOperator {
+impl FromStr for LegacyConditionalOperator {
     type Err = ();
 
-    fn from_str(text: &str) -> Result<ConditionalOperator, ()> {
+    fn from_str(text: &str) -> Result<LegacyConditionalOperator, ()> {
         match text {
-            "AND" => Ok(ConditionalOperator::And),
-            "OR" => Ok(ConditionalOperator::Or),
+            "AND" => Ok(LegacyConditionalOperator::And),
+            "OR" => Ok(LegacyConditionalOperator::Or),
             _ => Err(()),
         }
     }
 }
 
-/// The legacy `ComparisonOperator`, which compares an item's attribute with the request's values.
+/// The legacy `LegacyComparisonOperator`, which compares an item's attribute with the request's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ComparisonOperator {
+pub enum LegacyComparisonOperator {
     /// Equal.
     Eq,
     /// The attribute differs from the value, or is missing.
@@ -63,32 +63,32 @@ pub enum ComparisonOperator {
     Between,
 }
 
-const NAMES: [(&str, ComparisonOperator); 13] = [
-    ("IN", ComparisonOperator::In),
-    ("NULL", ComparisonOperator::Null),
-    ("BETWEEN", ComparisonOperator::Between),
-    ("LT", ComparisonOperator::Lt),
-    ("NOT_CONTAINS", ComparisonOperator::NotContains),
-    ("EQ", ComparisonOperator::Eq),
-    ("GT", ComparisonOperator::Gt),
-    ("NOT_NULL", ComparisonOperator::NotNull),
-    ("NE", ComparisonOperator::Ne),
-    ("LE", ComparisonOperator::Le),
-    ("BEGINS_WITH", ComparisonOperator::BeginsWith),
-    ("GE", ComparisonOperator::Ge),
-    ("CONTAINS", ComparisonOperator::Contains),
+const NAMES: [(&str, LegacyComparisonOperator); 13] = [
+    ("IN", LegacyComparisonOperator::In),
+    ("NULL", LegacyComparisonOperator::Null),
+    ("BETWEEN", LegacyComparisonOperator::Between),
+    ("LT", LegacyComparisonOperator::Lt),
+    ("NOT_CONTAINS", LegacyComparisonOperator::NotContains),
+    ("EQ", LegacyComparisonOperator::Eq),
+    ("GT", LegacyComparisonOperator::Gt),
+    ("NOT_NULL", LegacyComparisonOperator::NotNull),
+    ("NE", LegacyComparisonOperator::Ne),
+    ("LE", LegacyComparisonOperator::Le),
+    ("BEGINS_WITH", LegacyComparisonOperator::BeginsWith),
+    ("GE", LegacyComparisonOperator::Ge),
+    ("CONTAINS", LegacyComparisonOperator::Contains),
 ];
 
-impl FromStr for ComparisonOperator {
+impl FromStr for LegacyComparisonOperator {
     type Err = ();
 
-    fn from_str(text: &str) -> Result<ComparisonOperator, ()> {
+    fn from_str(text: &str) -> Result<LegacyComparisonOperator, ()> {
         let found = NAMES.iter().find(|(name, _)| *name == text);
         found.map(|(_, operator)| *operator).ok_or(())
     }
 }
 
-impl ComparisonOperator {
+impl LegacyComparisonOperator {
     /// The operator's name in the API.
     #[must_use]
     pub fn name(self) -> &'static str {
@@ -98,9 +98,9 @@ impl ComparisonOperator {
 
     fn argument_count(self) -> RangeInclusive<usize> {
         match self {
-            ComparisonOperator::Null | ComparisonOperator::NotNull => 0..=0,
-            ComparisonOperator::In => 1..=usize::MAX,
-            ComparisonOperator::Between => 2..=2,
+            LegacyComparisonOperator::Null | LegacyComparisonOperator::NotNull => 0..=0,
+            LegacyComparisonOperator::In => 1..=usize::MAX,
+            LegacyComparisonOperator::Between => 2..=2,
             _ => 1..=1,
         }
     }
@@ -108,9 +108,9 @@ impl ComparisonOperator {
     fn takes(self, value: &AttributeValue) -> bool {
         let type_name = value.type_name();
         match self {
-            ComparisonOperator::Eq | ComparisonOperator::Ne => true,
-            ComparisonOperator::BeginsWith => matches!(type_name, "S" | "B"),
-            ComparisonOperator::Contains | ComparisonOperator::NotContains => {
+            LegacyComparisonOperator::Eq | LegacyComparisonOperator::Ne => true,
+            LegacyComparisonOperator::BeginsWith => matches!(type_name, "S" | "B"),
+            LegacyComparisonOperator::Contains | LegacyComparisonOperator::NotContains => {
                 matches!(type_name, "S" | "N" | "B" | "BOOL" | "NULL")
             }
             _ => matches!(type_name, "S" | "N" | "B"),
@@ -141,7 +141,7 @@ impl ComparisonOperator {
         }
         match values {
             [low, high]
-                if self == ComparisonOperator::Between
+                if self == LegacyComparisonOperator::Between
                     && order(low, high).is_some_and(std::cmp::Ordering::is_gt) =>
             {
                 Err(ValidationError::new(

@@ -2,7 +2,7 @@
 //!
 //! Owns the messages about requests that mix expressions with legacy parameters. Must not know any operation.
 
-use super::ConditionalOperator;
+use super::LegacyConditionalOperator;
 use super::conditions::check_joined;
 use super::operator::invalid;
 use crate::path::check_name;
@@ -23,7 +23,7 @@ pub struct UsedRequestParameters<'a> {
     /// Whether the request has `ExpressionAttributeValues`.
     pub values: bool,
     /// The request's `ConditionalOperator`, if it has one.
-    pub joined: Option<ConditionalOperator>,
+    pub joined: Option<LegacyConditionalOperator>,
     /// How many elements `Expected`, `QueryFilter` or `ScanFilter` has; 0 if there is none of them.
     pub joined_count: usize,
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::expression::values::*;
-use crate::{AttributeValue, Item, SortCondition};
+use crate::expression::value_builders::*;
+use crate::{AttributeValue, Item, SortKeyCondition};
 
 fn condition(operator: &str, values: &[AttributeValue]) -> LegacyCondition {
     LegacyCondition {
@@ -89,12 +89,12 @@ fn comparisons_are_joined_by_and_or_by_or() {
     ]);
     let holds = |joined| filter(&both, joined).unwrap().eval(Some(&sample()));
     assert!(!holds(None));
-    assert!(!holds(Some(ConditionalOperator::And)));
-    assert!(holds(Some(ConditionalOperator::Or)));
+    assert!(!holds(Some(LegacyConditionalOperator::And)));
+    assert!(holds(Some(LegacyConditionalOperator::Or)));
     assert!(filter(&BTreeMap::new(), None).unwrap().eval(None));
     let refusal = |count: usize| {
         let some = both.clone().into_iter().take(count).collect();
-        filter(&some, Some(ConditionalOperator::And))
+        filter(&some, Some(LegacyConditionalOperator::And))
             .unwrap_err()
             .message
     };
@@ -251,8 +251,8 @@ fn expectations_that_contradict_themselves() {
     }
 }
 
-fn update(action: &str, value: Option<AttributeValue>) -> AttributeUpdate {
-    AttributeUpdate {
+fn update(action: &str, value: Option<AttributeValue>) -> LegacyAttributeUpdate {
+    LegacyAttributeUpdate {
         action: action.parse().unwrap(),
         value,
     }
@@ -347,7 +347,7 @@ fn key_conditions_are_bound_to_the_key() {
     assert_eq!(found.hash, [("a".to_owned(), s("x"))]);
     assert_eq!(
         found.range,
-        Some(("b".to_owned(), SortCondition::Between(n("1"), n("2"))))
+        Some(("b".to_owned(), SortKeyCondition::Between(n("1"), n("2"))))
     );
     assert_eq!(bind(map([a()])).unwrap().range, None);
     for operator in ["NE", "CONTAINS", "NOT_CONTAINS", "IN"] {
@@ -396,7 +396,7 @@ fn parameters_that_cannot_stand_together() {
         refusal(UsedRequestParameters {
             legacy: &["AttributeUpdates", "Expected", "ConditionalOperator"],
             expressions: &["UpdateExpression"],
-            joined: Some(ConditionalOperator::And),
+            joined: Some(LegacyConditionalOperator::And),
             ..UsedRequestParameters::default()
         }),
         format!(
@@ -459,7 +459,7 @@ fn parameters_that_cannot_stand_together() {
     }
     assert_eq!(
         refusal(UsedRequestParameters {
-            joined: Some(ConditionalOperator::Or),
+            joined: Some(LegacyConditionalOperator::Or),
             ..UsedRequestParameters::default()
         }),
         "ConditionalOperator cannot be used without Filter or Expected"

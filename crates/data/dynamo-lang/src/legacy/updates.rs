@@ -15,7 +15,7 @@ use crate::{AttributeValue, DocumentPath, ParsedUpdate, ValidationError};
 
 /// The action that a legacy update performs on an attribute.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum UpdateAction {
+pub enum LegacyUpdateAction {
     /// Replaces the attribute. This is the default action.
     #[default]
     Put,
@@ -25,14 +25,14 @@ pub enum UpdateAction {
     Delete,
 }
 
-impl FromStr for UpdateAction {
+impl FromStr for LegacyUpdateAction {
     type Err = ();
 
-    fn from_str(text: &str) -> Result<UpdateAction, ()> {
+    fn from_str(text: &str) -> Result<LegacyUpdateAction, ()> {
         match text {
-            "PUT" => Ok(UpdateAction::Put),
-            "ADD" => Ok(UpdateAction::Add),
-            "DELETE" => Ok(UpdateAction::Delete),
+            "PUT" => Ok(LegacyUpdateAction::Put),
+            "ADD" => Ok(LegacyUpdateAction::Add),
+            "DELETE" => Ok(LegacyUpdateAction::Delete),
             _ => Err(()),
         }
     }
@@ -40,9 +40,9 @@ impl FromStr for UpdateAction {
 
 /// One entry of `AttributeUpdates`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct AttributeUpdate {
+pub struct LegacyAttributeUpdate {
     /// The action to perform.
-    pub action: UpdateAction,
+    pub action: LegacyUpdateAction,
     /// The action's operand.
     pub value: Option<AttributeValue>,
 }
@@ -52,7 +52,7 @@ pub struct AttributeUpdate {
 /// # Errors
 /// When an action cannot have the value that it has.
 pub fn attribute_updates(
-    updates: &BTreeMap<String, AttributeUpdate>,
+    updates: &BTreeMap<String, LegacyAttributeUpdate>,
 ) -> Result<ParsedUpdate, ValidationError> {
     let mut result = ParsedUpdate {
         legacy: true,
@@ -62,7 +62,7 @@ pub fn attribute_updates(
         check_name(attribute)?;
         let path = DocumentPath::top(attribute);
         let Some(value) = &update.value else {
-            if update.action != UpdateAction::Delete {
+            if update.action != LegacyUpdateAction::Delete {
                 return Err(invalid(
                     "Only DELETE action is allowed when no attribute value is specified",
                 ));
@@ -74,24 +74,26 @@ pub fn attribute_updates(
         let id = result.values.len();
         result.values.push(value.clone());
         result.actions.push(match update.action {
-            UpdateAction::Put => {
+            LegacyUpdateAction::Put => {
                 UpdateExpressionAction::Set(path, vec![SetValueInstruction::Value(id)])
             }
-            UpdateAction::Add => UpdateExpressionAction::Add(path, id),
-            UpdateAction::Delete => UpdateExpressionAction::Delete(path, id),
+            LegacyUpdateAction::Add => UpdateExpressionAction::Add(path, id),
+            LegacyUpdateAction::Delete => UpdateExpressionAction::Delete(path, id),
         });
     }
     Ok(result)
 }
 
-fn check_value(action: UpdateAction, value: &AttributeValue) -> Result<(), ValidationError> {
+fn check_value(action: LegacyUpdateAction, value: &AttributeValue) -> Result<(), ValidationError> {
     let type_name = value.type_name();
     match (action, type_name) {
-        (UpdateAction::Put, _) | (_, "SS" | "NS" | "BS") | (UpdateAction::Add, "N" | "L") => Ok(()),
-        (UpdateAction::Add, _) => Err(invalid(&format!(
+        (LegacyUpdateAction::Put, _)
+        | (_, "SS" | "NS" | "BS")
+        | (LegacyUpdateAction::Add, "N" | "L") => Ok(()),
+        (LegacyUpdateAction::Add, _) => Err(invalid(&format!(
             "ADD action is not supported for the type {type_name}"
         ))),
-        (UpdateAction::Delete, _) => Err(invalid(&format!(
+        (LegacyUpdateAction::Delete, _) => Err(invalid(&format!(
             "DELETE action with value is not supported for the type {type_name}"
         ))),
     }

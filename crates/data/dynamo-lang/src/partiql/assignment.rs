@@ -2,8 +2,8 @@
 //!
 //! Owns `set_add` and `set_delete`. Must not know the WHERE clause.
 
-use super::cursor::{TokenCursor, unexpected};
-use super::lexer::Token;
+use super::cursor::{PartiqlTokenCursor, unexpected};
+use super::lexer::PartiqlToken;
 use super::literal;
 use crate::expression::{
     ArithmeticOperator, SetValueInstruction, UpdateExpressionAction, check_clashes,
@@ -11,7 +11,7 @@ use crate::expression::{
 use crate::{AttributeValue, DocumentPath, ParsedUpdate, ValidationError};
 
 /// Parses one or more SET and REMOVE clauses.
-pub(super) fn parse(cursor: &mut TokenCursor<'_>) -> Result<ParsedUpdate, ValidationError> {
+pub(super) fn parse(cursor: &mut PartiqlTokenCursor<'_>) -> Result<ParsedUpdate, ValidationError> {
     let mut update = ParsedUpdate::default();
     loop {
         let start = update.actions.len();
@@ -41,7 +41,10 @@ pub(super) fn parse(cursor: &mut TokenCursor<'_>) -> Result<ParsedUpdate, Valida
     Ok(update)
 }
 
-fn set(cursor: &mut TokenCursor<'_>, update: &mut ParsedUpdate) -> Result<(), ValidationError> {
+fn set(
+    cursor: &mut PartiqlTokenCursor<'_>,
+    update: &mut ParsedUpdate,
+) -> Result<(), ValidationError> {
     let path = cursor.path()?;
     cursor.expect_symbol("=")?;
     if let Some(name) = set_function(cursor) {
@@ -58,8 +61,8 @@ fn set(cursor: &mut TokenCursor<'_>, update: &mut ParsedUpdate) -> Result<(), Va
 }
 
 /// The name of the next function, if it changes a set.
-fn set_function(cursor: &TokenCursor<'_>) -> Option<&'static str> {
-    if !matches!(cursor.peek_second(), Token::Symbol("(")) {
+fn set_function(cursor: &PartiqlTokenCursor<'_>) -> Option<&'static str> {
+    if !matches!(cursor.peek_second(), PartiqlToken::Symbol("(")) {
         return None;
     }
     ["SET_ADD", "SET_DELETE"]
@@ -69,7 +72,7 @@ fn set_function(cursor: &TokenCursor<'_>) -> Option<&'static str> {
 
 /// Parses `path = set_add(path, <<…>>)` or `set_delete`: PartiQL's forms of ADD and DELETE.
 fn set_change(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     name: &str,
     path: DocumentPath,
     update: &mut ParsedUpdate,
@@ -123,7 +126,7 @@ fn add_value(update: &mut ParsedUpdate, value: AttributeValue) -> usize {
 }
 
 fn sum(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     steps: &mut Vec<SetValueInstruction>,
     update: &mut ParsedUpdate,
 ) -> Result<(), ValidationError> {
@@ -142,7 +145,7 @@ fn sum(
 }
 
 fn term(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     steps: &mut Vec<SetValueInstruction>,
     update: &mut ParsedUpdate,
 ) -> Result<(), ValidationError> {
@@ -157,8 +160,8 @@ fn term(
         cursor.ascend();
         return cursor.expect_symbol(")");
     }
-    let is_call = matches!(cursor.peek(), Token::Word(_))
-        && matches!(cursor.peek_second(), Token::Symbol("("));
+    let is_call = matches!(cursor.peek(), PartiqlToken::Word(_))
+        && matches!(cursor.peek_second(), PartiqlToken::Symbol("("));
     if is_call {
         return call(cursor, steps, update);
     }
@@ -167,7 +170,7 @@ fn term(
 }
 
 fn call(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     steps: &mut Vec<SetValueInstruction>,
     update: &mut ParsedUpdate,
 ) -> Result<(), ValidationError> {

@@ -2,7 +2,7 @@
 //!
 //! Owns names and paths. Must not know the clauses of statements.
 
-use super::lexer::{PositionedToken, Token, tokens};
+use super::lexer::{PartiqlToken, PositionedPartiqlToken, tokens};
 use crate::{AttributeValue, DocumentPath, PathStep, ValidationError};
 
 /// How AWS begins the message about a statement that it cannot read.
@@ -14,8 +14,8 @@ const INDEX_MAX: usize = 2_147_483_647;
 
 /// The parser's position in a statement.
 #[derive(Debug)]
-pub(super) struct TokenCursor<'a> {
-    tokens: Vec<PositionedToken>,
+pub(super) struct PartiqlTokenCursor<'a> {
+    tokens: Vec<PositionedPartiqlToken>,
     /// The character offset at which each line after the first begins.
     line_starts: Vec<usize>,
     at: usize,
@@ -24,12 +24,12 @@ pub(super) struct TokenCursor<'a> {
     next_parameter: usize,
 }
 
-impl<'a> TokenCursor<'a> {
+impl<'a> PartiqlTokenCursor<'a> {
     pub(super) fn new(
         statement: &str,
         parameters: &'a [AttributeValue],
-    ) -> Result<TokenCursor<'a>, ValidationError> {
-        Ok(TokenCursor {
+    ) -> Result<PartiqlTokenCursor<'a>, ValidationError> {
+        Ok(PartiqlTokenCursor {
             tokens: tokens(statement).ok_or_else(|| not_well_formed(""))?,
             line_starts: statement
                 .chars()
@@ -43,12 +43,12 @@ impl<'a> TokenCursor<'a> {
         })
     }
 
-    pub(super) fn peek(&self) -> &Token {
+    pub(super) fn peek(&self) -> &PartiqlToken {
         &self.tokens[self.at].token
     }
 
     /// The token after the next one.
-    pub(super) fn peek_second(&self) -> &Token {
+    pub(super) fn peek_second(&self) -> &PartiqlToken {
         let last = self.tokens.len() - 1;
         &self.tokens[(self.at + 1).min(last)].token
     }
@@ -58,14 +58,14 @@ impl<'a> TokenCursor<'a> {
         self.at
     }
 
-    pub(super) fn advance(&mut self) -> Token {
+    pub(super) fn advance(&mut self) -> PartiqlToken {
         let token = self.peek().clone();
         self.at = (self.at + 1).min(self.tokens.len() - 1);
         token
     }
 
     pub(super) fn is_word(&self, keyword: &str) -> bool {
-        matches!(self.peek(), Token::Word(word) if word.eq_ignore_ascii_case(keyword))
+        matches!(self.peek(), PartiqlToken::Word(word) if word.eq_ignore_ascii_case(keyword))
     }
 
     pub(super) fn take_word(&mut self, keyword: &str) -> bool {
@@ -85,7 +85,7 @@ impl<'a> TokenCursor<'a> {
     }
 
     pub(super) fn is_symbol(&self, symbol: &str) -> bool {
-        matches!(self.peek(), Token::Symbol(found) if *found == symbol)
+        matches!(self.peek(), PartiqlToken::Symbol(found) if *found == symbol)
     }
 
     pub(super) fn take_symbol(&mut self, symbol: &str) -> bool {
@@ -108,7 +108,7 @@ impl<'a> TokenCursor<'a> {
     pub(super) fn expect_end(&mut self) -> Result<(), ValidationError> {
         self.take_symbol(";");
         match self.peek() {
-            Token::End => Ok(()),
+            PartiqlToken::End => Ok(()),
             _ => Err(not_well_formed("Unexpected token after expression")),
         }
     }
@@ -116,8 +116,8 @@ impl<'a> TokenCursor<'a> {
     /// A name, bare or in double quotes.
     pub(super) fn name(&mut self) -> Result<String, ValidationError> {
         match self.peek() {
-            Token::Word(_) | Token::Quoted(_) => match self.advance() {
-                Token::Word(name) | Token::Quoted(name) => Ok(name),
+            PartiqlToken::Word(_) | PartiqlToken::Quoted(_) => match self.advance() {
+                PartiqlToken::Word(name) | PartiqlToken::Quoted(name) => Ok(name),
                 _ => Err(unexpected()),
             },
             _ => Err(unexpected()),
@@ -130,15 +130,15 @@ impl<'a> TokenCursor<'a> {
         loop {
             if self.take_symbol(".") {
                 match self.peek() {
-                    Token::Word(_) | Token::Quoted(_) => {
+                    PartiqlToken::Word(_) | PartiqlToken::Quoted(_) => {
                         path.steps.push(PathStep::Field(self.name()?));
                     }
                     _ => return Err(not_well_formed("Invalid path dot component")),
                 }
             } else if self.take_symbol("[") {
                 path.steps.push(match self.advance() {
-                    Token::Number(digits) => index(&digits)?,
-                    Token::Text(name) => PathStep::Field(name),
+                    PartiqlToken::Number(digits) => index(&digits)?,
+                    PartiqlToken::Text(name) => PathStep::Field(name),
                     _ => return Err(unexpected()),
                 });
                 self.expect_symbol("]")?;

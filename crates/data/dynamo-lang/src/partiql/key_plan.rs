@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::expression::{Comparator, ConditionInstruction, ConditionPredicate, Operand};
-use crate::{AttributeValue, Condition, Item, KeyCondition, SortCondition, ValidationError};
+use crate::expression::{ConditionInstruction, ConditionPredicate, ExpressionComparator, Operand};
+use crate::{AttributeValue, Condition, Item, KeyCondition, SortKeyCondition, ValidationError};
 
 /// The most key lookups or queries that one PartiQL statement may expand to.
 const READS_MAX: usize = 50;
@@ -203,7 +203,7 @@ fn query(
     key: &Item,
     hash_names: &[String],
     equal_names: &[String],
-    last: Option<(String, SortCondition)>,
+    last: Option<(String, SortKeyCondition)>,
 ) -> KeyCondition {
     let pick = |names: &[String]| -> Vec<(String, AttributeValue)> {
         let value = |name: &String| Some((name.clone(), key.get(name)?.clone()));
@@ -213,7 +213,7 @@ fn query(
     // The last sort key attribute that has a condition becomes the range condition, even if that is an equality.
     let range = last.or_else(|| {
         let (name, value) = range_equals.pop()?;
-        Some((name, SortCondition::Eq(value)))
+        Some((name, SortKeyCondition::Eq(value)))
     });
     KeyCondition {
         hash: pick(hash_names),
@@ -336,10 +336,10 @@ fn values_of(
     name: &str,
 ) -> Option<Vec<AttributeValue>> {
     match test {
-        ConditionPredicate::Compare(Comparator::Eq, a, b) if is_attribute(a, name) => {
+        ConditionPredicate::Compare(ExpressionComparator::Eq, a, b) if is_attribute(a, name) => {
             Some(vec![value(condition, b)?])
         }
-        ConditionPredicate::Compare(Comparator::Eq, a, b) if is_attribute(b, name) => {
+        ConditionPredicate::Compare(ExpressionComparator::Eq, a, b) if is_attribute(b, name) => {
             Some(vec![value(condition, a)?])
         }
         ConditionPredicate::In(a, operands) if is_attribute(a, name) => operands
@@ -355,7 +355,7 @@ fn inequality(
     condition: &Condition,
     conjuncts: &[Range<usize>],
     name: &str,
-) -> Option<(usize, SortCondition)> {
+) -> Option<(usize, SortKeyCondition)> {
     conjuncts.iter().enumerate().find_map(|(number, conjunct)| {
         let sort = match single_test(condition, conjunct)? {
             ConditionPredicate::Compare(comparator, a, b) if is_attribute(a, name) => {
@@ -365,10 +365,10 @@ fn inequality(
                 compared(comparator.mirrored(), value(condition, a)?)?
             }
             ConditionPredicate::Between(a, low, high) if is_attribute(a, name) => {
-                SortCondition::Between(value(condition, low)?, value(condition, high)?)
+                SortKeyCondition::Between(value(condition, low)?, value(condition, high)?)
             }
             ConditionPredicate::BeginsWith(a, prefix) if is_attribute(a, name) => {
-                SortCondition::BeginsWith(value(condition, prefix)?)
+                SortKeyCondition::BeginsWith(value(condition, prefix)?)
             }
             _ => return None,
         };
@@ -376,14 +376,14 @@ fn inequality(
     })
 }
 
-fn compared(comparator: Comparator, value: AttributeValue) -> Option<SortCondition> {
+fn compared(comparator: ExpressionComparator, value: AttributeValue) -> Option<SortKeyCondition> {
     match comparator {
-        Comparator::Lt => Some(SortCondition::Lt(value)),
-        Comparator::Le => Some(SortCondition::Le(value)),
-        Comparator::Gt => Some(SortCondition::Gt(value)),
-        Comparator::Ge => Some(SortCondition::Ge(value)),
-        Comparator::Eq => Some(SortCondition::Eq(value)),
-        Comparator::Ne => None,
+        ExpressionComparator::Lt => Some(SortKeyCondition::Lt(value)),
+        ExpressionComparator::Le => Some(SortKeyCondition::Le(value)),
+        ExpressionComparator::Gt => Some(SortKeyCondition::Gt(value)),
+        ExpressionComparator::Ge => Some(SortKeyCondition::Ge(value)),
+        ExpressionComparator::Eq => Some(SortKeyCondition::Eq(value)),
+        ExpressionComparator::Ne => None,
     }
 }
 

@@ -3,7 +3,7 @@
 //! Owns comments, quotes and numbers. Must not know the grammar.
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Token {
+pub(super) enum PartiqlToken {
     /// A bare word: a keyword, a function or a name.
     Word(String),
     /// A name in double quotes.
@@ -20,8 +20,8 @@ pub(super) enum Token {
 
 /// A token, and the character of the statement that it begins at.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct PositionedToken {
-    pub(super) token: Token,
+pub(super) struct PositionedPartiqlToken {
+    pub(super) token: PartiqlToken,
     pub(super) start: usize,
     pub(super) length: usize,
 }
@@ -33,21 +33,21 @@ const SYMBOLS: [&str; 24] = [
 ];
 
 /// All tokens, the last of which is `End`; `None` on a lexical error.
-pub(super) fn tokens(statement: &str) -> Option<Vec<PositionedToken>> {
+pub(super) fn tokens(statement: &str) -> Option<Vec<PositionedPartiqlToken>> {
     let letters: Vec<char> = statement.chars().collect();
     let mut found = Vec::new();
     let mut at = skip_blanks(&letters, 0)?;
     while at < letters.len() {
         let (token, end) = token_at(&letters, at)?;
-        found.push(PositionedToken {
+        found.push(PositionedPartiqlToken {
             token,
             start: at,
             length: end - at,
         });
         at = skip_blanks(&letters, end)?;
     }
-    found.push(PositionedToken {
-        token: Token::End,
+    found.push(PositionedPartiqlToken {
+        token: PartiqlToken::End,
         start: letters.len(),
         length: 0,
     });
@@ -64,9 +64,9 @@ pub fn with_table_prefix(statement: &str, prefix: &str) -> Option<String> {
     };
     let name = tokens(statement)?
         .into_iter()
-        .skip_while(|placed| !matches!(&placed.token, Token::Word(word) if is_keyword(word)))
+        .skip_while(|placed| !matches!(&placed.token, PartiqlToken::Word(word) if is_keyword(word)))
         .nth(1)?;
-    let quotes = usize::from(!matches!(name.token, Token::Word(_)));
+    let quotes = usize::from(!matches!(name.token, PartiqlToken::Word(_)));
     let (at, _) = statement.char_indices().nth(name.start + quotes)?;
     Some([&statement[..at], prefix, &statement[at..]].concat())
 }
@@ -91,11 +91,11 @@ fn skip_blanks(letters: &[char], mut at: usize) -> Option<usize> {
     }
 }
 
-fn token_at(letters: &[char], at: usize) -> Option<(Token, usize)> {
+fn token_at(letters: &[char], at: usize) -> Option<(PartiqlToken, usize)> {
     let rest = &letters[at..];
     match rest {
-        ['\'', ..] => quoted(letters, at, '\'').map(|(text, end)| (Token::Text(text), end)),
-        ['"', ..] => quoted(letters, at, '"').map(|(text, end)| (Token::Quoted(text), end)),
+        ['\'', ..] => quoted(letters, at, '\'').map(|(text, end)| (PartiqlToken::Text(text), end)),
+        ['"', ..] => quoted(letters, at, '"').map(|(text, end)| (PartiqlToken::Quoted(text), end)),
         [digit, ..] if digit.is_ascii_digit() => Some(number(letters, at)),
         ['.', digit, ..] if digit.is_ascii_digit() => Some(number(letters, at)),
         [first, ..] if is_word_start(*first) => {
@@ -104,11 +104,11 @@ fn token_at(letters: &[char], at: usize) -> Option<(Token, usize)> {
                 .take_while(|l| is_word_start(**l) || l.is_ascii_digit())
                 .count();
             let word = rest[..length].iter().collect();
-            Some((Token::Word(word), at + length))
+            Some((PartiqlToken::Word(word), at + length))
         }
         _ => SYMBOLS.iter().find_map(|symbol| {
             let matches = symbol.chars().eq(rest.iter().copied().take(symbol.len()));
-            matches.then(|| (Token::Symbol(symbol), at + symbol.len()))
+            matches.then(|| (PartiqlToken::Symbol(symbol), at + symbol.len()))
         }),
     }
 }
@@ -135,7 +135,7 @@ fn quoted(letters: &[char], start: usize, quote: char) -> Option<(String, usize)
 }
 
 /// Digits, a fraction, an exponent; an `e` that no digits follow is another token.
-fn number(letters: &[char], start: usize) -> (Token, usize) {
+fn number(letters: &[char], start: usize) -> (PartiqlToken, usize) {
     let digits = |from: usize| {
         letters[from.min(letters.len())..]
             .iter()
@@ -153,5 +153,8 @@ fn number(letters: &[char], start: usize) -> (Token, usize) {
             end += 1 + signed + exponent;
         }
     }
-    (Token::Number(letters[start..end].iter().collect()), end)
+    (
+        PartiqlToken::Number(letters[start..end].iter().collect()),
+        end,
+    )
 }

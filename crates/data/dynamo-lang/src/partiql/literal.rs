@@ -4,36 +4,38 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cursor::{TokenCursor, not_well_formed, unexpected};
-use super::lexer::Token;
+use super::cursor::{PartiqlTokenCursor, not_well_formed, unexpected};
+use super::lexer::PartiqlToken;
 use crate::{AttributeValue, Number, ValidationError};
 
 /// How deep a value may nest.
 const VALUE_DEPTH_MAX: usize = 32;
 
 /// Whether the next PartiQL token begins a literal or is the parameter `?`, rather than an attribute path or a function call.
-pub(super) fn is_next(cursor: &TokenCursor<'_>) -> bool {
+pub(super) fn is_next(cursor: &PartiqlTokenCursor<'_>) -> bool {
     match cursor.peek() {
-        Token::Text(_) | Token::Number(_) => true,
-        Token::Symbol(symbol) => matches!(*symbol, "?" | "[" | "{" | "<<" | "-" | "+"),
-        Token::Word(word) => {
+        PartiqlToken::Text(_) | PartiqlToken::Number(_) => true,
+        PartiqlToken::Symbol(symbol) => matches!(*symbol, "?" | "[" | "{" | "<<" | "-" | "+"),
+        PartiqlToken::Word(word) => {
             let is_constant = ["true", "false", "null"]
                 .iter()
                 .any(|constant| word.eq_ignore_ascii_case(constant));
-            is_constant && !matches!(cursor.peek_second(), Token::Symbol("." | "[" | "("))
+            is_constant && !matches!(cursor.peek_second(), PartiqlToken::Symbol("." | "[" | "("))
         }
-        Token::Quoted(_) | Token::End => false,
+        PartiqlToken::Quoted(_) | PartiqlToken::End => false,
     }
 }
 
 /// Parses a PartiQL literal, or the parameter placeholder `?`, into an attribute value.
-pub(super) fn value(cursor: &mut TokenCursor<'_>) -> Result<AttributeValue, ValidationError> {
+pub(super) fn value(
+    cursor: &mut PartiqlTokenCursor<'_>,
+) -> Result<AttributeValue, ValidationError> {
     value_under(cursor, "root", 0)
 }
 
 /// Parses a nested literal. `place` is its path within the outermost literal, for error messages.
 fn value_under(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     place: &str,
     depth: usize,
 ) -> Result<AttributeValue, ValidationError> {
@@ -44,21 +46,21 @@ fn value_under(
     }
     let mark = cursor.mark();
     match cursor.advance() {
-        Token::Text(text) => Ok(AttributeValue::S(text)),
-        Token::Number(digits) => number(&digits, place),
-        Token::Symbol("-") => match cursor.advance() {
-            Token::Number(digits) => number(&format!("-{digits}"), place),
+        PartiqlToken::Text(text) => Ok(AttributeValue::S(text)),
+        PartiqlToken::Number(digits) => number(&digits, place),
+        PartiqlToken::Symbol("-") => match cursor.advance() {
+            PartiqlToken::Number(digits) => number(&format!("-{digits}"), place),
             _ => Err(unexpected()),
         },
-        Token::Symbol("+") => match cursor.advance() {
-            Token::Number(digits) => number(&digits, place),
+        PartiqlToken::Symbol("+") => match cursor.advance() {
+            PartiqlToken::Number(digits) => number(&digits, place),
             _ => Err(unexpected()),
         },
-        Token::Symbol("?") => cursor.parameter(),
-        Token::Symbol("[") => list(cursor, place, depth),
-        Token::Symbol("{") => map(cursor, place, depth).map(AttributeValue::M),
-        Token::Symbol("<<") => set(cursor),
-        Token::Word(word) => match word.to_ascii_lowercase().as_str() {
+        PartiqlToken::Symbol("?") => cursor.parameter(),
+        PartiqlToken::Symbol("[") => list(cursor, place, depth),
+        PartiqlToken::Symbol("{") => map(cursor, place, depth).map(AttributeValue::M),
+        PartiqlToken::Symbol("<<") => set(cursor),
+        PartiqlToken::Word(word) => match word.to_ascii_lowercase().as_str() {
             "true" => Ok(AttributeValue::Bool(true)),
             "false" => Ok(AttributeValue::Bool(false)),
             "null" => Ok(AttributeValue::Null),
@@ -96,7 +98,7 @@ fn check_exponent(digits: &str) -> Result<(), ValidationError> {
 }
 
 fn list(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     place: &str,
     depth: usize,
 ) -> Result<AttributeValue, ValidationError> {
@@ -112,7 +114,7 @@ fn list(
 }
 
 fn map(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     place: &str,
     depth: usize,
 ) -> Result<BTreeMap<String, AttributeValue>, ValidationError> {
@@ -123,7 +125,7 @@ fn map(
 
 /// Parses an item literal. Each attribute's value counts as an outermost value.
 pub(super) fn item(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
 ) -> Result<BTreeMap<String, AttributeValue>, ValidationError> {
     cursor.expect_symbol("{")?;
     members(cursor, |cursor, name| match name {
@@ -136,15 +138,15 @@ pub(super) fn item(
 
 /// Parses a map literal's `'name': value, …}` after the opening brace.
 fn members<'a>(
-    cursor: &mut TokenCursor<'a>,
-    mut value: impl FnMut(&mut TokenCursor<'a>, &str) -> Result<AttributeValue, ValidationError>,
+    cursor: &mut PartiqlTokenCursor<'a>,
+    mut value: impl FnMut(&mut PartiqlTokenCursor<'a>, &str) -> Result<AttributeValue, ValidationError>,
 ) -> Result<BTreeMap<String, AttributeValue>, ValidationError> {
     let mut members = BTreeMap::new();
     if cursor.take_symbol("}") {
         return Ok(members);
     }
     loop {
-        let Token::Text(name) = cursor.advance() else {
+        let PartiqlToken::Text(name) = cursor.advance() else {
             return Err(unexpected());
         };
         cursor.expect_symbol(":")?;
@@ -158,7 +160,7 @@ fn members<'a>(
 }
 
 /// Parses a set literal after its opening `<<`: distinct strings, or distinct numbers.
-fn set(cursor: &mut TokenCursor<'_>) -> Result<AttributeValue, ValidationError> {
+fn set(cursor: &mut PartiqlTokenCursor<'_>) -> Result<AttributeValue, ValidationError> {
     let mut elements: Vec<AttributeValue> = Vec::new();
     while !cursor.take_symbol(">>") {
         if !elements.is_empty() {

@@ -4,8 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::cursor::{TokenCursor, unexpected};
-use super::lexer::Token;
+use super::cursor::{PartiqlTokenCursor, unexpected};
+use super::lexer::PartiqlToken;
 use super::where_clause;
 use crate::expression::find;
 use crate::{Condition, DocumentPath, Item, PathStep, ValidationError};
@@ -49,7 +49,9 @@ impl SelectStatement {
 }
 
 /// Parses the statement after the keyword SELECT.
-pub(super) fn parse(cursor: &mut TokenCursor<'_>) -> Result<SelectStatement, ValidationError> {
+pub(super) fn parse(
+    cursor: &mut PartiqlTokenCursor<'_>,
+) -> Result<SelectStatement, ValidationError> {
     let columns = columns(cursor)?;
     cursor.expect_word("FROM")?;
     let (table, index) = source(cursor)?;
@@ -76,7 +78,9 @@ pub(super) fn parse(cursor: &mut TokenCursor<'_>) -> Result<SelectStatement, Val
     })
 }
 
-fn columns(cursor: &mut TokenCursor<'_>) -> Result<Option<Vec<SelectedColumn>>, ValidationError> {
+fn columns(
+    cursor: &mut PartiqlTokenCursor<'_>,
+) -> Result<Option<Vec<SelectedColumn>>, ValidationError> {
     if cursor.take_symbol("*") {
         return Ok(None);
     }
@@ -123,7 +127,7 @@ fn column_name(path: &DocumentPath) -> String {
 
 /// `"table"` or `"table"."index"`.
 pub(super) fn source(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
 ) -> Result<(String, Option<String>), ValidationError> {
     let table = component(cursor)?;
     let index = if cursor.take_symbol(".") {
@@ -139,7 +143,7 @@ pub(super) fn source(
     Ok((table, index))
 }
 
-fn component(cursor: &mut TokenCursor<'_>) -> Result<String, ValidationError> {
+fn component(cursor: &mut PartiqlTokenCursor<'_>) -> Result<String, ValidationError> {
     let name = cursor.name()?;
     if name.is_empty() {
         return Err(ValidationError::new(
@@ -151,17 +155,20 @@ fn component(cursor: &mut TokenCursor<'_>) -> Result<String, ValidationError> {
 
 /// Rejects aliases; `clauses` are the words that may follow.
 pub(super) fn refuse_alias(
-    cursor: &TokenCursor<'_>,
+    cursor: &PartiqlTokenCursor<'_>,
     clauses: &[&str],
 ) -> Result<(), ValidationError> {
-    let is_name = matches!(cursor.peek(), Token::Word(_) | Token::Quoted(_));
+    let is_name = matches!(
+        cursor.peek(),
+        PartiqlToken::Word(_) | PartiqlToken::Quoted(_)
+    );
     if is_name && !clauses.iter().any(|clause| cursor.is_word(clause)) {
         return Err(ValidationError::new("Aliasing is not supported"));
     }
     Ok(())
 }
 
-fn order_by(cursor: &mut TokenCursor<'_>) -> Result<Vec<(String, bool)>, ValidationError> {
+fn order_by(cursor: &mut PartiqlTokenCursor<'_>) -> Result<Vec<(String, bool)>, ValidationError> {
     let mut found = Vec::new();
     if !cursor.take_word("ORDER") {
         return Ok(found);

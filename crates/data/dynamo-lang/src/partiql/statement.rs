@@ -4,8 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::cursor::{TokenCursor, not_well_formed, unexpected};
-use super::lexer::Token;
+use super::cursor::{PartiqlTokenCursor, not_well_formed, unexpected};
+use super::lexer::PartiqlToken;
 use super::select::{self, SelectStatement, refuse_alias, source};
 use super::{assignment, literal, where_clause};
 use crate::{AttributeValue, Condition, Item, ParsedUpdate, ValidationError};
@@ -96,7 +96,7 @@ impl PartiqlStatement {
         text: &str,
         parameters: &[AttributeValue],
     ) -> Result<PartiqlStatement, ValidationError> {
-        let mut cursor = TokenCursor::new(text, parameters)?;
+        let mut cursor = PartiqlTokenCursor::new(text, parameters)?;
         let statement = statement(&mut cursor)?;
         cursor.expect_end()?;
         Ok(statement)
@@ -120,7 +120,7 @@ impl PartiqlStatement {
     }
 }
 
-fn statement(cursor: &mut TokenCursor<'_>) -> Result<PartiqlStatement, ValidationError> {
+fn statement(cursor: &mut PartiqlTokenCursor<'_>) -> Result<PartiqlStatement, ValidationError> {
     if cursor.take_word("SELECT") {
         return select::parse(cursor).map(PartiqlStatement::Select);
     }
@@ -143,21 +143,21 @@ fn statement(cursor: &mut TokenCursor<'_>) -> Result<PartiqlStatement, Validatio
         cursor.expect_symbol(")")?;
         return Ok(PartiqlStatement::Exists(select));
     }
-    if matches!(cursor.peek(), Token::Word(_)) {
+    if matches!(cursor.peek(), PartiqlToken::Word(_)) {
         return Err(not_well_formed("Expected data manipulation"));
     }
     Err(unexpected())
 }
 
 /// Parses the name of the table to write, and rejects an index.
-fn table(cursor: &mut TokenCursor<'_>) -> Result<String, ValidationError> {
+fn table(cursor: &mut PartiqlTokenCursor<'_>) -> Result<String, ValidationError> {
     match source(cursor)? {
         (table, None) => Ok(table),
         (_, Some(_)) => Err(unexpected()),
     }
 }
 
-fn insert(cursor: &mut TokenCursor<'_>) -> Result<InsertStatement, ValidationError> {
+fn insert(cursor: &mut PartiqlTokenCursor<'_>) -> Result<InsertStatement, ValidationError> {
     cursor.expect_word("INTO")?;
     let table = table(cursor)?;
     if !cursor.take_word("VALUE") {
@@ -167,7 +167,7 @@ fn insert(cursor: &mut TokenCursor<'_>) -> Result<InsertStatement, ValidationErr
     Ok(InsertStatement { table, item })
 }
 
-fn update(cursor: &mut TokenCursor<'_>) -> Result<UpdateStatement, ValidationError> {
+fn update(cursor: &mut PartiqlTokenCursor<'_>) -> Result<UpdateStatement, ValidationError> {
     let table = table(cursor)?;
     refuse_alias(cursor, &["SET", "REMOVE"])?;
     let update = assignment::parse(cursor)?;
@@ -182,7 +182,7 @@ fn update(cursor: &mut TokenCursor<'_>) -> Result<UpdateStatement, ValidationErr
 }
 
 /// `FROM … WHERE … SET …`: an update with its clauses in another order.
-fn from_first(cursor: &mut TokenCursor<'_>) -> Result<UpdateStatement, ValidationError> {
+fn from_first(cursor: &mut PartiqlTokenCursor<'_>) -> Result<UpdateStatement, ValidationError> {
     let table = table(cursor)?;
     refuse_alias(cursor, &["WHERE", "SET", "REMOVE"])?;
     let condition = condition(cursor)?;
@@ -196,7 +196,7 @@ fn from_first(cursor: &mut TokenCursor<'_>) -> Result<UpdateStatement, Validatio
     })
 }
 
-fn delete(cursor: &mut TokenCursor<'_>) -> Result<DeleteStatement, ValidationError> {
+fn delete(cursor: &mut PartiqlTokenCursor<'_>) -> Result<DeleteStatement, ValidationError> {
     cursor.expect_word("FROM")?;
     let table = table(cursor)?;
     refuse_alias(cursor, &["WHERE", "RETURNING"])?;
@@ -209,7 +209,7 @@ fn delete(cursor: &mut TokenCursor<'_>) -> Result<DeleteStatement, ValidationErr
     })
 }
 
-fn condition(cursor: &mut TokenCursor<'_>) -> Result<Condition, ValidationError> {
+fn condition(cursor: &mut PartiqlTokenCursor<'_>) -> Result<Condition, ValidationError> {
     if cursor.take_word("WHERE") {
         where_clause::parse(cursor)
     } else {
@@ -217,7 +217,9 @@ fn condition(cursor: &mut TokenCursor<'_>) -> Result<Condition, ValidationError>
     }
 }
 
-fn returning(cursor: &mut TokenCursor<'_>) -> Result<Option<ReturningClause>, ValidationError> {
+fn returning(
+    cursor: &mut PartiqlTokenCursor<'_>,
+) -> Result<Option<ReturningClause>, ValidationError> {
     if !cursor.take_word("RETURNING") {
         return Ok(None);
     }

@@ -2,11 +2,11 @@
 //!
 //! Owns the grammar of those clauses. Must not know which attributes are keys.
 
-use super::cursor::{TokenCursor, unexpected};
-use super::lexer::Token;
+use super::cursor::{PartiqlTokenCursor, unexpected};
+use super::lexer::PartiqlToken;
 use super::literal;
 use crate::expression::{
-    Comparator, ConditionBuilder, ConditionInstruction, ConditionPredicate, Operand,
+    ConditionBuilder, ConditionInstruction, ConditionPredicate, ExpressionComparator, Operand,
 };
 use crate::{AttributeValue, Condition, ValidationError};
 
@@ -51,14 +51,14 @@ enum WhereSubexpression {
 }
 
 /// Parses the condition that follows a PartiQL statement's WHERE.
-pub(super) fn parse(cursor: &mut TokenCursor<'_>) -> Result<Condition, ValidationError> {
+pub(super) fn parse(cursor: &mut PartiqlTokenCursor<'_>) -> Result<Condition, ValidationError> {
     let mut builder = ConditionBuilder::default();
     or(cursor, &mut builder)?;
     Ok(builder.build())
 }
 
 fn or(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<(), ValidationError> {
     and(cursor, builder)?;
@@ -70,7 +70,7 @@ fn or(
 }
 
 fn and(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<(), ValidationError> {
     not(cursor, builder)?;
@@ -82,7 +82,7 @@ fn and(
 }
 
 fn not(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<(), ValidationError> {
     let mut negated = false;
@@ -97,7 +97,7 @@ fn not(
 }
 
 fn comparison(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<(), ValidationError> {
     match part(cursor, builder)? {
@@ -108,7 +108,7 @@ fn comparison(
 
 /// Parses a comparison with a Boolean: `attribute_exists(a) = true` means the same as `attribute_exists(a)`.
 fn compared_with_truth(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<(), ValidationError> {
     let Some(equal) = truth_comparator(cursor) else {
@@ -128,16 +128,16 @@ fn compared_with_truth(
     Ok(())
 }
 
-fn truth_comparator(cursor: &TokenCursor<'_>) -> Option<bool> {
+fn truth_comparator(cursor: &PartiqlTokenCursor<'_>) -> Option<bool> {
     match cursor.peek() {
-        Token::Symbol("=") => Some(true),
-        Token::Symbol("<>" | "!=") => Some(false),
+        PartiqlToken::Symbol("=") => Some(true),
+        PartiqlToken::Symbol("<>" | "!=") => Some(false),
         _ => None,
     }
 }
 
 fn compare(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
     left: Operand,
 ) -> Result<(), ValidationError> {
@@ -171,14 +171,14 @@ fn compare(
     Ok(())
 }
 
-fn comparator(cursor: &mut TokenCursor<'_>) -> Option<Comparator> {
+fn comparator(cursor: &mut PartiqlTokenCursor<'_>) -> Option<ExpressionComparator> {
     let comparator = match cursor.peek() {
-        Token::Symbol("=") => Comparator::Eq,
-        Token::Symbol("<>" | "!=") => Comparator::Ne,
-        Token::Symbol("<") => Comparator::Lt,
-        Token::Symbol("<=") => Comparator::Le,
-        Token::Symbol(">") => Comparator::Gt,
-        Token::Symbol(">=") => Comparator::Ge,
+        PartiqlToken::Symbol("=") => ExpressionComparator::Eq,
+        PartiqlToken::Symbol("<>" | "!=") => ExpressionComparator::Ne,
+        PartiqlToken::Symbol("<") => ExpressionComparator::Lt,
+        PartiqlToken::Symbol("<=") => ExpressionComparator::Le,
+        PartiqlToken::Symbol(">") => ExpressionComparator::Gt,
+        PartiqlToken::Symbol(">=") => ExpressionComparator::Ge,
         _ => return None,
     };
     cursor.advance();
@@ -187,12 +187,12 @@ fn comparator(cursor: &mut TokenCursor<'_>) -> Option<Comparator> {
 
 /// `IS [NOT] MISSING`, `IS [NOT] NULL` and the like. A missing attribute has no type.
 fn is(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
     left: Operand,
 ) -> Result<(), ValidationError> {
     let negated = cursor.take_word("NOT");
-    let Token::Word(word) = cursor.advance() else {
+    let PartiqlToken::Word(word) = cursor.advance() else {
         return Err(unexpected());
     };
     let Operand::Path(path) = left else {
@@ -214,7 +214,7 @@ fn is(
 
 /// Parses the values after IN, in brackets or in parentheses. A single `?` parameter may be the whole list.
 fn in_list(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<Vec<Operand>, ValidationError> {
     if cursor.is_symbol("(") {
@@ -236,7 +236,7 @@ fn in_list(
 }
 
 fn operand(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<Operand, ValidationError> {
     match part(cursor, builder)? {
@@ -246,7 +246,7 @@ fn operand(
 }
 
 fn part(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<WhereSubexpression, ValidationError> {
     if cursor.is_symbol("(") {
@@ -258,8 +258,8 @@ fn part(
             builder.values.add(value),
         )));
     }
-    let is_call = matches!(cursor.peek(), Token::Word(_))
-        && matches!(cursor.peek_second(), Token::Symbol("("));
+    let is_call = matches!(cursor.peek(), PartiqlToken::Word(_))
+        && matches!(cursor.peek_second(), PartiqlToken::Symbol("("));
     if is_call {
         return call(cursor, builder);
     }
@@ -268,7 +268,7 @@ fn part(
 
 /// Parses a parenthesized part, which is an operand if it holds only an operand.
 fn parenthesised(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<WhereSubexpression, ValidationError> {
     cursor.expect_symbol("(")?;
@@ -298,7 +298,7 @@ fn parenthesised(
 
 /// Parses the rest of a parenthesized condition after its first comparison.
 fn rest_of_or(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<(), ValidationError> {
     while cursor.take_word("AND") {
@@ -313,7 +313,7 @@ fn rest_of_or(
 }
 
 fn call(
-    cursor: &mut TokenCursor<'_>,
+    cursor: &mut PartiqlTokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<WhereSubexpression, ValidationError> {
     let mark = cursor.mark();

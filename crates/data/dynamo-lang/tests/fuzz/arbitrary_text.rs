@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use quorate_dynamo_lang::partiql::{AllowedKeyOperators, PartiqlStatement, named_item, plan_keys};
 use quorate_dynamo_lang::{
-    AttributeValue, Condition, ConditionKind, Item, KeyCondition, ParsedUpdate, Placeholders,
-    Projection,
+    AttributeValue, Condition, ConditionParameterKind, Item, KeyCondition, ParsedUpdate,
+    Placeholders, Projection,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -168,7 +168,9 @@ fn sent<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &T
 /// Feeds a text to the expression parsers, and exercises every operation on the parsed results.
 fn try_expressions(text: &str) {
     let item = item();
-    if let Ok(condition) = Condition::parse(ConditionKind::Filter, text, &mut placeholders()) {
+    if let Ok(condition) =
+        Condition::parse(ConditionParameterKind::Filter, text, &mut placeholders())
+    {
         let _ = (condition.eval(Some(&item)), condition.eval(None));
         let _ = condition.attributes().count();
         sent(&condition);

@@ -8,16 +8,16 @@ use quorate_dynamo_lang::{Item, item_bytes};
 use crate::bulk_load::sorter::{ExternalSorter, KeyValueRow, SortedRows};
 use crate::bulk_load::{BulkLoadBatch, BulkLoadTotals};
 use crate::bytes::Bytes;
-use crate::derived_rows::{self, IndexedItemView};
+use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::StoreError;
-use crate::key_layout::{self, RowKind};
+use crate::key_layout::{self, TableRowKind};
 use crate::partition_spec::{PartitionSpec, position_of};
-use crate::record::{self, StoredItem};
+use crate::value_encoding::{self, StoredItem};
 
 const PART_BYTES: usize = 512 << 10;
 
 /// The items of a new table, while they are gathered on disk.
-pub struct UnsortedItems {
+pub struct UnsortedBulkLoadItems {
     table: PartitionSpec,
     folder: PathBuf,
     version: u64,
@@ -25,7 +25,7 @@ pub struct UnsortedItems {
     bytes: u64,
 }
 
-impl UnsortedItems {
+impl UnsortedBulkLoadItems {
     /// Creates an empty collector of items. `table` is the specification of any of the table's partitions. `folder` holds
     /// temporary files.
     ///
@@ -35,8 +35,8 @@ impl UnsortedItems {
         table: PartitionSpec,
         folder: &Path,
         now_ms: u64,
-    ) -> Result<UnsortedItems, StoreError> {
-        Ok(UnsortedItems {
+    ) -> Result<UnsortedBulkLoadItems, StoreError> {
+        Ok(UnsortedBulkLoadItems {
             table,
             folder: folder.to_owned(),
             version: now_ms << 16,
@@ -54,7 +54,7 @@ impl UnsortedItems {
         let key = key.ok_or(StoreError::Damaged("an item's key"))?;
         let bytes = item_bytes(item);
         self.bytes += bytes as u64;
-        let value = record::encode_record(self.version, bytes, item);
+        let value = value_encoding::encode_record(self.version, bytes, item);
         Ok(self.items.add(key.0, value)?)
     }
 
@@ -114,7 +114,7 @@ impl BulkLoadRows {
     /// When the disk fails.
     pub fn next_item(&mut self) -> Result<Option<Item>, StoreError> {
         let row = self.items.next_if(|_| true)?;
-        row.map(|(_, value)| Ok(record::decode_record(&value)?.item))
+        row.map(|(_, value)| Ok(value_encoding::decode_record(&value)?.item))
             .transpose()
     }
 
@@ -129,16 +129,17 @@ impl BulkLoadRows {
         mut send: impl AsyncFnMut(BulkLoadBatch) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut parts = BulkLoadBatcher::default();
-        let mut local = LocalIndexRows::new(&self.folder)?;
+        let mut local = BulkLoadLsiRows::new(&self.folder)?;
         while let Some((key, value)) = match index {
             None => self.next_of_table(spec, &mut local)?,
             Some(index) => self.next_of_index(spec, index)?,
         } {
             parts.totals.items += 1;
-            parts.totals.bytes += u64::from(record::size_of_item(&value)?);
-            if let Some(full) =
-                parts.add((key_layout::row(spec.table, RowKind::Items, &key), value))
-            {
+            parts.totals.bytes += u64::from(value_encoding::size_of_item(&value)?);
+            if let Some(full) = parts.add((
+                key_layout::row(spec.table, TableRowKind::Items, &key),
+                value,
+            )) {
                 send(full).await?;
             }
         }
@@ -167,7 +168,7 @@ impl BulkLoadRows {
     fn next_of_table(
         &mut self,
         spec: &PartitionSpec,
-        local: &mut LocalIndexRows,
+        local: &mut BulkLoadLsiRows,
     ) -> Result<Option<KeyValueRow>, StoreError> {
         let Some(derived) = &mut self.derived else {
             return Err(StoreError::Damaged("the order of seeds"));
@@ -176,11 +177,11 @@ impl BulkLoadRows {
             return Ok(None);
         };
         if !spec.local_indexes.is_empty() || !spec.global_indexes.is_empty() {
-            let record = record::decode_record(&value)?;
+            let record = value_encoding::decode_record(&value)?;
             local.add(spec, &key, &record)?;
             for index in &spec.global_indexes {
                 if let Some(key) = derived_rows::global_key(spec, index, &record.item) {
-                    let row = IndexedItemView::global(spec, index).row(&record);
+                    let row = IndexedItemAttributes::global(spec, index).row(&record);
                     *self.bytes.entry(Some(index.id)).or_default() += row.len() as u64;
                     derived.add(super::key_of_index(index.id, &key), row)?;
                 }
@@ -217,15 +218,15 @@ fn is_in(spec: &PartitionSpec, key: &[u8]) -> bool {
 }
 
 /// The LSI rows and item collection sizes of one partition that is being bulk loaded. They sort after all its items.
-struct LocalIndexRows {
+struct BulkLoadLsiRows {
     rows: ExternalSorter,
     /// The key of the current item collection's size row, and the collection's bytes so far.
     collection: (Vec<u8>, u64),
 }
 
-impl LocalIndexRows {
-    fn new(folder: &Path) -> Result<LocalIndexRows, StoreError> {
-        Ok(LocalIndexRows {
+impl BulkLoadLsiRows {
+    fn new(folder: &Path) -> Result<BulkLoadLsiRows, StoreError> {
+        Ok(BulkLoadLsiRows {
             rows: ExternalSorter::new(folder)?,
             collection: Default::default(),
         })
@@ -244,7 +245,7 @@ impl LocalIndexRows {
         let (position, parts) = parts.ok_or(StoreError::Damaged("an item's key"))?;
         let collection = key_layout::row(
             spec.table,
-            RowKind::Collections,
+            TableRowKind::Collections,
             &key[..8 + parts.hash.len()],
         );
         if self.collection.0 != collection {
@@ -253,15 +254,15 @@ impl LocalIndexRows {
         self.collection.1 += u64::from(record.bytes);
         for index in &spec.local_indexes {
             if let Some(key) = derived_rows::local_key(index, position, &parts, &record.item) {
-                let view = IndexedItemView::local(spec, index);
+                let view = IndexedItemAttributes::local(spec, index);
                 self.collection.1 += view.bytes(&record.item) as u64;
-                let row = key_layout::row(spec.table, RowKind::Local(index.id), &key);
+                let row = key_layout::row(spec.table, TableRowKind::Local(index.id), &key);
                 self.rows.add(row, view.row(record))?;
             }
         }
         // Write the item collection's size row after every item, with the size so far. The sorter keeps only the last row of each
         // key, so the total remains.
-        let sum = record::encode(&self.collection.1);
+        let sum = value_encoding::encode(&self.collection.1);
         Ok(self.rows.add(collection, sum)?)
     }
 }

@@ -9,11 +9,12 @@ use std::time::Instant;
 
 use crate::bulk_load::{BulkLoadBatch, BulkLoadTotals, check_space};
 use crate::error::StoreError;
+use crate::hash_range_rows;
 use crate::partition::{
-    AppliedMetadata, Partition, PartitionInner, PartitionMetadata, PartitionStatus, SharedDatabase,
+    NodeKeyValueDatabase, Partition, PartitionApplyState, PartitionInner, PartitionSchemaMetadata,
+    PartitionStorageStatus,
 };
 use crate::partition_spec::{PartitionId, PartitionSpec};
-use crate::range_rows;
 use crate::store::PartitionStore;
 
 /// A bulk load fsyncs after this many bytes. A larger fsync would delay those of the Raft log, and so clients' writes.
@@ -35,11 +36,11 @@ impl PartitionStore {
         parts: impl Iterator<Item = BulkLoadBatch>,
     ) -> Result<(), StoreError> {
         spec.ttl_attribute = None;
-        let partition = self.create_as(id, spec.clone(), PartitionStatus::Removing)?;
+        let partition = self.create_as(id, spec.clone(), PartitionStorageStatus::Removing)?;
         let planted = partition.inner.bulk_load(parts);
         if planted.is_err() {
             // Delete the rows before unregistering the partition, so that no other partition takes its range meanwhile.
-            range_rows::remove_partition(&self.shared, id, &spec)?;
+            hash_range_rows::remove_partition(&self.shared, id, &spec)?;
             self.registry.partitions().remove(&id);
         }
         planted
@@ -50,15 +51,15 @@ impl Partition {
     /// Whether the partition is still being bulk loaded.
     #[must_use]
     pub fn is_bulk_loading(&self) -> bool {
-        self.inner.state().head.status == PartitionStatus::Removing
+        self.inner.state().head.status == PartitionStorageStatus::Removing
     }
 }
 
 impl PartitionInner {
     fn bulk_load(&self, parts: impl Iterator<Item = BulkLoadBatch>) -> Result<(), StoreError> {
-        let described = PartitionMetadata {
+        let described = PartitionSchemaMetadata {
             generation: 1,
-            ..PartitionMetadata::clone(&self.state().described)
+            ..PartitionSchemaMetadata::clone(&self.state().described)
         };
         let mut files = self.shared.rows.raw().start_ingestion()?;
         let totals = self.take_rows(&described.spec, parts, |key, value| {
@@ -72,10 +73,10 @@ impl PartitionInner {
         self.shared.sync_ahead()?;
         files.finish()?;
         let totals = totals?;
-        let head = AppliedMetadata {
+        let head = PartitionApplyState {
             items: totals.items,
             bytes: totals.bytes,
-            ..AppliedMetadata::empty(PartitionStatus::Serving)
+            ..PartitionApplyState::empty(PartitionStorageStatus::Serving)
         };
         self.note(&described, &head, true)
     }
@@ -86,7 +87,7 @@ impl PartitionInner {
         parts: impl Iterator<Item = BulkLoadBatch>,
         mut write: impl FnMut(&[u8], &[u8]) -> fjall::Result<()>,
     ) -> Result<BulkLoadTotals, StoreError> {
-        let bounds = range_rows::bounds(spec, spec.range);
+        let bounds = hash_range_rows::bounds(spec, spec.range);
         let mut last = Vec::new();
         let mut rows = 0;
         let mut unsynced_bytes = 0;
@@ -120,7 +121,7 @@ impl PartitionInner {
     }
 }
 
-impl SharedDatabase {
+impl NodeKeyValueDatabase {
     /// A value that changes with each write to any partition of the node, used to detect client activity.
     fn last_write(&self) -> Option<u64> {
         fjall::AbstractTree::get_highest_memtable_seqno(&self.rows.raw().tree)

@@ -1,11 +1,11 @@
 //! Bulk loading. A **seed** is a new partition's initial content: its sorted rows, written straight into the database's files.
 //!
 //! ```text
-//!   items in any order ── Unsorted ── sort ──▶ Seeds ── SeedPart, SeedPart, … ──▶ Store::plant, on each replica's node
+//!  UnsortedBulkLoadItems ── sort ──▶ BulkLoadRows ──▶ BulkLoadBatch, … ──▶ PartitionStore::bulk_load, on each replica
 //! ```
 
 mod build;
-mod index;
+mod gsi_backfill;
 mod ingest;
 mod sorter;
 
@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
 
-pub use build::{BulkLoadRows, UnsortedItems};
-pub use index::{NewGsiRows, UnsortedGsiRows};
+pub use build::{BulkLoadRows, UnsortedBulkLoadItems};
+pub use gsi_backfill::{GsiBackfillPage, UnsortedGsiRows};
 
 /// Disk space that bulk loads leave free: a full disk would stop all partitions of the node.
 const FREE_BYTES_MIN: u64 = 512 << 20;

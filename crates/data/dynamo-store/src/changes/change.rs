@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
 use crate::error::StoreError;
-use crate::{record, result_page};
+use crate::{result_page, value_encoding};
 
 /// An encoded item, decoded only on demand.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,7 +17,7 @@ impl EncodedItem {
     /// # Errors
     /// When it is damaged.
     pub fn item(&self) -> Result<Item, StoreError> {
-        Ok(record::decode_record(&self.0.0)?.item)
+        Ok(value_encoding::decode_record(&self.0.0)?.item)
     }
 }
 

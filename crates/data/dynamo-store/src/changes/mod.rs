@@ -8,13 +8,13 @@
 //! - A change stays until every consumer has released it.
 
 mod change;
-mod log;
+mod consumers;
 mod read;
 mod write;
 
 pub use change::{EncodedItem, ItemChange};
-pub use log::{
-    ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLog, ChangeSequence, ShardId,
+pub use consumers::{
+    ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLogMetadata, ChangeSequence, ShardId,
     StreamShard,
 };
-pub use read::{ChangeLogExtent, ChangePage};
+pub use read::{ChangeLogSnapshot, ChangePage};

@@ -5,13 +5,13 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::change::{ChangeLogEntry, EncodedItem, ItemChange};
-use super::log::{ChangeLog, ChangeSequence};
+use super::consumers::{ChangeLogMetadata, ChangeSequence};
 use crate::bytes::Bytes;
 use crate::error::{ReadError, StoreError};
-use crate::key_layout::{self, RowKind};
-use crate::partition::{Partition, SharedDatabase};
+use crate::key_layout::{self, TableRowKind};
+use crate::partition::{NodeKeyValueDatabase, Partition};
 use crate::partition_spec::{HashRange, PartitionId, position_of};
-use crate::record;
+use crate::value_encoding;
 
 /// The maximum size of one page read from a partition's change log, as in AWS's `GetRecords`.
 const PAGE_BYTES_MAX: usize = 1 << 20;
@@ -27,13 +27,13 @@ pub struct ChangePage {
 
 /// A consistent snapshot of a partition's hash range and change log metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ChangeLogExtent {
+pub struct ChangeLogSnapshot {
     /// The partition's id.
     pub partition: PartitionId,
     /// The partition's hash range.
     pub range: HashRange,
     /// The metadata of the partition's change log.
-    pub log: ChangeLog,
+    pub log: ChangeLogMetadata,
     /// No future change of the partition will have a timestamp below this. It lags the partition's clock while a transaction is
     /// prepared.
     pub settled_ms: u64,
@@ -41,11 +41,14 @@ pub struct ChangeLogExtent {
     pub outbox: u64,
 }
 
-impl ChangeLog {
-    pub(crate) fn load(shared: &SharedDatabase, id: PartitionId) -> Result<ChangeLog, StoreError> {
+impl ChangeLogMetadata {
+    pub(crate) fn load(
+        shared: &NodeKeyValueDatabase,
+        id: PartitionId,
+    ) -> Result<ChangeLogMetadata, StoreError> {
         let stored = shared.rows.get(key_layout::change_log_row(id))?;
-        stored.map_or(Ok(ChangeLog::default()), |bytes| {
-            record::decode(&bytes, "log of changes")
+        stored.map_or(Ok(ChangeLogMetadata::default()), |bytes| {
+            value_encoding::decode(&bytes, "log of changes")
         })
     }
 }
@@ -53,7 +56,7 @@ impl ChangeLog {
 impl Partition {
     /// The current metadata of the change log.
     #[must_use]
-    pub fn change_log(&self) -> ChangeLog {
+    pub fn change_log(&self) -> ChangeLogMetadata {
         self.inner.state().head.log.clone()
     }
 
@@ -61,7 +64,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the store failed.
-    pub fn extent(&self) -> Result<ChangeLogExtent, StoreError> {
+    pub fn extent(&self) -> Result<ChangeLogSnapshot, StoreError> {
         let _one = self.inner.applying();
         let state = self.inner.serving()?;
         let locks = if state.head.locks == 0 {
@@ -70,7 +73,7 @@ impl Partition {
             self.locks(u64::MAX)?
         };
         let log = state.head.log.clone();
-        Ok(ChangeLogExtent {
+        Ok(ChangeLogSnapshot {
             partition: self.inner.id,
             range: state.spec().range,
             outbox: state.head.outbox_len,
@@ -146,7 +149,7 @@ impl Partition {
                 .get(key_layout::change_row(inner.id, sequence)),
         )?;
         stored
-            .map(|bytes| inner.poison_on_error(record::decode(&bytes, "change")))
+            .map(|bytes| inner.poison_on_error(value_encoding::decode(&bytes, "change")))
             .transpose()
     }
 
@@ -184,12 +187,12 @@ impl Partition {
         if !position_of(row).is_some_and(|position| spec.range.contains(position)) {
             return Err(ReadError::WrongPartition);
         }
-        let (_, to) = key_layout::positions(spec.table, RowKind::Items, spec.range);
-        let prefix = key_layout::space(spec.table, RowKind::Items).len();
+        let (_, to) = key_layout::positions(spec.table, TableRowKind::Items, spec.range);
+        let prefix = key_layout::space(spec.table, TableRowKind::Items).len();
         let mut bytes = 0;
         for found in db_snapshot.range(
             &self.inner.shared.rows,
-            key_layout::row(spec.table, RowKind::Items, row)..to,
+            key_layout::row(spec.table, TableRowKind::Items, row)..to,
         ) {
             let (key, image) = self
                 .inner

@@ -1,13 +1,13 @@
 //! Applies the Raft log entries that append to a partition's change log, and trim it.
 
 use super::change::{ChangeLogEntry, EncodedItem, ItemChange};
-use super::log::{ChangeConsumerId, ChangeConsumers, ChangeLog, ChangeSequence};
+use super::consumers::{ChangeConsumerId, ChangeConsumers, ChangeLogMetadata, ChangeSequence};
 use crate::bytes::Bytes;
 use crate::error::StoreError;
-use crate::key_layout::{self, RowKind};
+use crate::key_layout::{self, TableRowKind};
 use crate::log_effect::{ApplyOutcome, WriteEffect};
 use crate::partition_spec::{GsiSenderId, PartitionId};
-use crate::record;
+use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;
 
 /// Maximum change log rows that one Raft log entry deletes, since client writes wait behind it.
@@ -15,7 +15,7 @@ const SWEPT_MAX: u64 = 2_048;
 
 /// Appends a row to the change log.
 fn append(
-    log: &mut ChangeLog,
+    log: &mut ChangeLogMetadata,
     partition: PartitionId,
     change: Option<ItemChange>,
 ) -> (Vec<u8>, Vec<u8>) {
@@ -23,7 +23,7 @@ fn append(
     log.next = log.next.next();
     (
         row,
-        record::encode(&ChangeLogEntry {
+        value_encoding::encode(&ChangeLogEntry {
             at_ms: log.clock_ms,
             change,
         }),
@@ -50,10 +50,10 @@ impl StagedWriteBatch<'_> {
             (Some(new), Some(bytes)) if bytes == write.new_bytes && self.head.sharing.is_used() => {
                 let old = self.get(&key_layout::row(
                     self.spec().table,
-                    RowKind::Items,
+                    TableRowKind::Items,
                     &write.key.0,
                 ))?;
-                old.is_some_and(|old| record::is_same_item(&old, &new.0))
+                old.is_some_and(|old| value_encoding::is_same_item(&old, &new.0))
             }
             _ => false,
         })
@@ -77,7 +77,7 @@ impl StagedWriteBatch<'_> {
         let old = match write.old_bytes {
             Some(_) if wants_old => self.get(&key_layout::row(
                 self.spec().table,
-                RowKind::Items,
+                TableRowKind::Items,
                 &write.key.0,
             ))?,
             there => there.map(|_| Vec::new()),
@@ -134,16 +134,16 @@ impl StagedWriteBatch<'_> {
 
     /// On a partition split, closes the open stream shards, and opens a child of each in both halves. Returns the upper half's
     /// change log.
-    pub(crate) fn split_changes(&mut self, right: PartitionId) -> ChangeLog {
+    pub(crate) fn split_changes(&mut self, right: PartitionId) -> ChangeLogMetadata {
         if !self.head.log.is_used() {
-            return ChangeLog::default();
+            return ChangeLogMetadata::default();
         }
         let parents = self.head.log.close_all();
         self.append(None);
         let lower = self.source(self.inner.id);
         let upper = self.source(right);
         let log = &mut self.head.log;
-        let mut born = ChangeLog {
+        let mut born = ChangeLogMetadata {
             shards: Vec::new(),
             first: log.next,
             ..log.clone()

@@ -4,17 +4,17 @@ use serde::de::DeserializeOwned;
 
 use super::effect::GlobalTableEffect;
 use super::key_span::KeySpan;
-use super::state::{LocalWriteMode, ReplicationPlan};
+use super::state::{GlobalReplicationConfig, RegionWriteAdmission};
 use super::version::{
-    AcceptorState, Ballot, HybridTime, ItemVersion, PaxosLineage, QueuedWrite, RegionalReplicaId,
-    WriteTimestamp,
+    AcceptorState, Ballot, GlobalWriteTimestamp, HybridTime, RegionalReplicaId,
+    ReplicatedItemVersion, ReplicationQueueEntry, VersionPaxosMetadata,
 };
 use crate::changes::{ChangeSequence, EncodedItem};
 use crate::error::StoreError;
-use crate::key_layout::{self, RowKind};
+use crate::key_layout::{self, TableRowKind};
 use crate::log_effect::{ApplyOutcome, WriteEffect};
-use crate::partition_spec::ItemKey;
-use crate::record;
+use crate::partition_spec::HashedItemKey;
+use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;
 
 /// Maximum replication queue rows that one Raft log entry deletes, since client writes wait behind it.
@@ -58,7 +58,7 @@ impl StagedWriteBatch<'_> {
             GlobalTableEffect::Merge(from, writes) => return self.merge(from, writes, false),
             GlobalTableEffect::Relay(from, writes) => return self.merge(from, writes, true),
             GlobalTableEffect::Promise(key, ballot)
-                if sharing.plan.stance == LocalWriteMode::Open =>
+                if sharing.plan.stance == RegionWriteAdmission::Open =>
             {
                 return self.vote(&key, ballot, None);
             }
@@ -72,7 +72,7 @@ impl StagedWriteBatch<'_> {
                 );
             }
             GlobalTableEffect::Choose(lineage, write)
-                if sharing.plan.stance == LocalWriteMode::Open =>
+                if sharing.plan.stance == RegionWriteAdmission::Open =>
             {
                 return self.choose(lineage, write);
             }
@@ -85,49 +85,49 @@ impl StagedWriteBatch<'_> {
         Ok(ApplyOutcome::Applied)
     }
 
-    fn row(&self, space: RowKind, key: &[u8]) -> Vec<u8> {
+    fn row(&self, space: TableRowKind, key: &[u8]) -> Vec<u8> {
         key_layout::row(self.spec().table, space, key)
     }
 
     fn value<T: DeserializeOwned>(
         &self,
-        space: RowKind,
+        space: TableRowKind,
         key: &[u8],
     ) -> Result<Option<T>, StoreError> {
         self.get(&self.row(space, key))?
-            .map(|bytes| record::decode(&bytes, "row of a global table"))
+            .map(|bytes| value_encoding::decode(&bytes, "row of a global table"))
             .transpose()
     }
 
-    fn rows_of(&self, space: RowKind, limit: usize) -> Result<Vec<Vec<u8>>, StoreError> {
+    fn rows_of(&self, space: TableRowKind, limit: usize) -> Result<Vec<Vec<u8>>, StoreError> {
         let (from, to) = key_layout::positions(self.spec().table, space, self.spec().range);
         Ok(self.range(&from, &to, limit)?.into_keys().collect())
     }
 
-    fn follow(&mut self, revision: u64, plan: ReplicationPlan) -> Result<(), StoreError> {
+    fn follow(&mut self, revision: u64, plan: GlobalReplicationConfig) -> Result<(), StoreError> {
         if !self.head.sharing.lacks(revision, &plan) {
             return Ok(());
         }
         if !plan.is_strong || plan.own != self.head.sharing.plan.own {
-            for row in self.rows_of(RowKind::Votes, usize::MAX)? {
+            for row in self.rows_of(TableRowKind::Votes, usize::MAX)? {
                 self.remove(row);
             }
         }
-        let is_empty = self.rows_of(RowKind::Items, 1)?.is_empty()
-            && self.rows_of(RowKind::Marks, 1)?.is_empty();
+        let is_empty = self.rows_of(TableRowKind::Items, 1)?.is_empty()
+            && self.rows_of(TableRowKind::Marks, 1)?.is_empty();
         let all = (!is_empty).then(|| KeySpan::from(self.spec().range));
         self.head.sharing.follow(revision, plan, all.as_ref());
         Ok(())
     }
 
     /// Timestamps a local write, and queues it for replication to the other regions.
-    pub(crate) fn stamp_own(&mut self, write: &WriteEffect, lineage: PaxosLineage) {
+    pub(crate) fn stamp_own(&mut self, write: &WriteEffect, lineage: VersionPaxosMetadata) {
         let sharing = &mut self.head.sharing;
         if !sharing.is_used() {
             return;
         }
         let at_ms = write.version >> 16;
-        let stamp = WriteTimestamp {
+        let stamp = GlobalWriteTimestamp {
             time: sharing.clock.next().max(HybridTime(at_ms << 16)),
             member: sharing.plan.own,
         };
@@ -135,42 +135,52 @@ impl StagedWriteBatch<'_> {
         self.stamp(write, stamp, &lineage);
     }
 
-    fn queue(&mut self, write: &WriteEffect, stamp: WriteTimestamp, lineage: &PaxosLineage) {
+    fn queue(
+        &mut self,
+        write: &WriteEffect,
+        stamp: GlobalWriteTimestamp,
+        lineage: &VersionPaxosMetadata,
+    ) {
         let sharing = &mut self.head.sharing;
-        if sharing.plan.stance == LocalWriteMode::Apart {
+        if sharing.plan.stance == RegionWriteAdmission::Apart {
             return;
         }
         let row = key_layout::queue_row(self.inner.id, sharing.next);
         sharing.next = sharing.next.next();
-        let version = ItemVersion {
-            key: ItemKey(write.key.0.clone()),
+        let version = ReplicatedItemVersion {
+            key: HashedItemKey(write.key.0.clone()),
             stamp,
             lineage: lineage.clone(),
             image: write.image.clone().map(EncodedItem),
         };
         let at_ms = write.version >> 16;
-        self.put_value(row, &QueuedWrite { at_ms, version });
+        self.put_value(row, &ReplicationQueueEntry { at_ms, version });
     }
 
-    fn stamp(&mut self, write: &WriteEffect, stamp: WriteTimestamp, lineage: &PaxosLineage) {
+    fn stamp(
+        &mut self,
+        write: &WriteEffect,
+        stamp: GlobalWriteTimestamp,
+        lineage: &VersionPaxosMetadata,
+    ) {
         let key = &write.key.0;
         let sharing = &mut self.head.sharing;
         sharing.clock = sharing.clock.max(stamp.time);
         if write.image.is_none() && sharing.peers.is_empty() {
-            return self.remove(self.row(RowKind::Stamps, key));
+            return self.remove(self.row(TableRowKind::Stamps, key));
         }
         // A delete leaves a tombstone row. With multi-region strong consistency every write leaves such a row, by which other
         // regions find the writes that they may have missed.
         if write.image.is_none() || sharing.plan.is_strong {
-            self.put_value(self.row(RowKind::Marks, key), &stamp.time);
+            self.put_value(self.row(TableRowKind::Marks, key), &stamp.time);
         }
-        self.put_value(self.row(RowKind::Stamps, key), &(stamp, lineage));
+        self.put_value(self.row(TableRowKind::Stamps, key), &(stamp, lineage));
     }
 
     fn merge(
         &mut self,
         from: RegionalReplicaId,
-        writes: Vec<(WriteTimestamp, PaxosLineage, WriteEffect)>,
+        writes: Vec<(GlobalWriteTimestamp, VersionPaxosMetadata, WriteEffect)>,
         relays: bool,
     ) -> Result<ApplyOutcome, StoreError> {
         if !self.head.sharing.peers.contains_key(&from) {
@@ -181,7 +191,8 @@ impl StagedWriteBatch<'_> {
         }
         for (stamp, lineage, write) in writes {
             let key = &write.key.0;
-            let here: Option<(WriteTimestamp, PaxosLineage)> = self.value(RowKind::Stamps, key)?;
+            let here: Option<(GlobalWriteTimestamp, VersionPaxosMetadata)> =
+                self.value(TableRowKind::Stamps, key)?;
             let is_new = lineage.number() > here.as_ref().map_or(0, |(_, here)| here.number());
             // Resolve the conflict again: the time below which replicated writes are ignored may have advanced since the leader
             // built this Raft log entry.
@@ -193,10 +204,10 @@ impl StagedWriteBatch<'_> {
             }
             if self.head.sharing.plan.is_strong
                 && self
-                    .value(RowKind::Votes, key)?
+                    .value(TableRowKind::Votes, key)?
                     .is_some_and(|vote: AcceptorState| vote.promised <= lineage.ballot)
             {
-                self.remove(self.row(RowKind::Votes, key));
+                self.remove(self.row(TableRowKind::Votes, key));
             }
             self.stamp(&write, stamp, &lineage);
             self.note_change(&write, None)?;
@@ -207,16 +218,17 @@ impl StagedWriteBatch<'_> {
 
     fn vote(
         &mut self,
-        key: &ItemKey,
+        key: &HashedItemKey,
         ballot: Ballot,
-        offer: Option<(Ballot, ItemVersion)>,
+        offer: Option<(Ballot, ReplicatedItemVersion)>,
     ) -> Result<ApplyOutcome, StoreError> {
         if !self.spec().range.contains(key.position()) {
             return Ok(ApplyOutcome::WrongPartition);
         }
-        let (_, chosen): (WriteTimestamp, PaxosLineage) =
-            self.value(RowKind::Stamps, &key.0)?.unwrap_or_default();
-        let vote: AcceptorState = self.value(RowKind::Votes, &key.0)?.unwrap_or_default();
+        let (_, chosen): (GlobalWriteTimestamp, VersionPaxosMetadata) = self
+            .value(TableRowKind::Stamps, &key.0)?
+            .unwrap_or_default();
+        let vote: AcceptorState = self.value(TableRowKind::Votes, &key.0)?.unwrap_or_default();
         let accepted = vote
             .accepted
             .iter()
@@ -230,7 +242,7 @@ impl StagedWriteBatch<'_> {
             _ => return Ok(ApplyOutcome::Refused),
         };
         self.put_value(
-            self.row(RowKind::Votes, &key.0),
+            self.row(TableRowKind::Votes, &key.0),
             &AcceptorState {
                 promised: ballot,
                 accepted,
@@ -241,19 +253,19 @@ impl StagedWriteBatch<'_> {
 
     fn choose(
         &mut self,
-        lineage: PaxosLineage,
+        lineage: VersionPaxosMetadata,
         write: WriteEffect,
     ) -> Result<ApplyOutcome, StoreError> {
         if let Some(outcome) = self.outdated(&write) {
             return Ok(outcome);
         }
         if self
-            .value(RowKind::Votes, &write.key.0)?
+            .value(TableRowKind::Votes, &write.key.0)?
             .is_none_or(|vote: AcceptorState| vote.promised != lineage.ballot)
         {
             return Ok(ApplyOutcome::Refused);
         }
-        self.remove(self.row(RowKind::Votes, &write.key.0));
+        self.remove(self.row(TableRowKind::Votes, &write.key.0));
         self.stamp_own(&write, lineage);
         self.note_change(&write, None)?;
         self.write(write)?;
@@ -274,16 +286,17 @@ impl StagedWriteBatch<'_> {
 
     fn sweep_mark(&mut self, key: &[u8]) -> Result<(), StoreError> {
         if self
-            .value(RowKind::Marks, key)?
+            .value(TableRowKind::Marks, key)?
             .is_none_or(|time: HybridTime| time >= self.head.sharing.horizon)
         {
             return Ok(());
         }
-        self.remove(self.row(RowKind::Marks, key));
+        self.remove(self.row(TableRowKind::Marks, key));
         // A Paxos ballot must never be reused, so a strongly consistent global table keeps a deleted item's version metadata.
-        if !self.head.sharing.plan.is_strong && self.get(&self.row(RowKind::Items, key))?.is_none()
+        if !self.head.sharing.plan.is_strong
+            && self.get(&self.row(TableRowKind::Items, key))?.is_none()
         {
-            self.remove(self.row(RowKind::Stamps, key));
+            self.remove(self.row(TableRowKind::Stamps, key));
         }
         Ok(())
     }

@@ -3,25 +3,26 @@
 use serde::{Deserialize, Serialize};
 
 use super::key_span::KeySpan;
-use super::state::ReplicationPlan;
+use super::state::GlobalReplicationConfig;
 use super::version::{
-    Ballot, HybridTime, ItemVersion, PaxosLineage, RegionalReplicaId, WriteTimestamp,
+    Ballot, GlobalWriteTimestamp, HybridTime, RegionalReplicaId, ReplicatedItemVersion,
+    VersionPaxosMetadata,
 };
 use crate::changes::{ChangeSequence, EncodedItem};
-use crate::error::{StoreError, WriteError};
+use crate::error::{ItemWriteRejection, StoreError};
 use crate::latch::Latch;
 use crate::log_effect::WriteEffect;
 use crate::partition::Partition;
-use crate::partition_spec::ItemKey;
+use crate::partition_spec::HashedItemKey;
 use crate::result_page;
-use crate::write::{WriteAnswer, WriteOp};
-use crate::write_evaluation::BaseItemImage;
+use crate::write::{ItemWriteResponse, WriteOp};
+use crate::write_evaluation::WriteEvaluationBasis;
 
 /// A Raft log entry of global table replication. Logs store these by variant index, so add new variants at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GlobalTableEffect {
     /// Sets the global table's replication configuration (peer regions and consistency mode), with its revision.
-    Plan(u64, ReplicationPlan),
+    Plan(u64, GlobalReplicationConfig),
     /// Advances the partition's hybrid logical clock, and the time below which tombstones may be purged.
     Settle {
         /// The highest hybrid logical clock that another region of the global table has reported.
@@ -44,34 +45,34 @@ pub enum GlobalTableEffect {
     /// has.
     Sweep {
         /// The item keys of the tombstones to purge.
-        marks: Vec<ItemKey>,
+        marks: Vec<HashedItemKey>,
         /// After this purge, no tombstone older than this time remains.
         swept: HybridTime,
     },
     /// Applies item versions replicated from a peer region; built by `merge`.
     Merge(
         RegionalReplicaId,
-        Vec<(WriteTimestamp, PaxosLineage, WriteEffect)>,
+        Vec<(GlobalWriteTimestamp, VersionPaxosMetadata, WriteEffect)>,
     ),
     /// Paxos promise for one of this region's ballots: lower ballots are rejected from here on. Refused unless the ballot is the
     /// highest so far.
-    Promise(ItemKey, Ballot),
+    Promise(HashedItemKey, Ballot),
     /// Accepts a peer region's Paxos proposal. Refused unless its ballot is the highest, and no version later than the one that it
     /// modifies was accepted.
     Accept {
         /// The Paxos ballot of the item version that the proposal modifies.
         base: Ballot,
         /// The item version that the Paxos proposal would store.
-        version: ItemVersion,
+        version: ReplicatedItemVersion,
     },
     /// Applies this region's Paxos proposal after another region has accepted it; built by `choose`. Refused if a higher ballot was
     /// promised meanwhile.
-    Choose(PaxosLineage, WriteEffect),
+    Choose(VersionPaxosMetadata, WriteEffect),
     /// Applies item versions from a peer region, and also queues the new ones for forwarding: the third region may be cut off from
     /// the writer. Needs storage format 4.
     Relay(
         RegionalReplicaId,
-        Vec<(WriteTimestamp, PaxosLineage, WriteEffect)>,
+        Vec<(GlobalWriteTimestamp, VersionPaxosMetadata, WriteEffect)>,
     ),
 }
 
@@ -97,9 +98,9 @@ impl Partition {
         &self,
         now_ms: u64,
         from: RegionalReplicaId,
-        versions: &[ItemVersion],
+        versions: &[ReplicatedItemVersion],
         latch: &Latch,
-    ) -> Result<(Option<GlobalTableEffect>, Vec<ItemKey>), WriteError> {
+    ) -> Result<(Option<GlobalTableEffect>, Vec<HashedItemKey>), ItemWriteRejection> {
         let db_snapshot = self.db_snapshot()?;
         let mut writes = Vec::new();
         let mut left = Vec::new();
@@ -115,7 +116,7 @@ impl Partition {
             }
             match self.write_of(now_ms, version, latch) {
                 Ok(write) => writes.push((version.stamp, version.lineage.clone(), write)),
-                Err(WriteError::WrongPartition | WriteError::Conflict(_)) => {
+                Err(ItemWriteRejection::WrongPartition | ItemWriteRejection::Conflict(_)) => {
                     left.push(version.key.clone())
                 }
                 Err(other) => return Err(other),
@@ -134,9 +135,9 @@ impl Partition {
     pub fn choose(
         &self,
         now_ms: u64,
-        version: ItemVersion,
+        version: ReplicatedItemVersion,
         latch: &Latch,
-    ) -> Result<GlobalTableEffect, WriteError> {
+    ) -> Result<GlobalTableEffect, ItemWriteRejection> {
         let write = self.write_of(now_ms, &version, latch)?;
         Ok(GlobalTableEffect::Choose(version.lineage, write))
     }
@@ -147,12 +148,17 @@ impl Partition {
     /// As `evaluate`.
     pub fn evaluate_from(
         &self,
-        base: &ItemVersion,
+        base: &ReplicatedItemVersion,
         now_ms: u64,
         op: &WriteOp,
         turn: &Latch,
-    ) -> Result<(Option<EncodedItem>, WriteAnswer), WriteError> {
-        let one = self.run(BaseItemImage::Given(base.image.as_ref()), now_ms, op, turn)?;
+    ) -> Result<(Option<EncodedItem>, ItemWriteResponse), ItemWriteRejection> {
+        let one = self.run(
+            WriteEvaluationBasis::Given(base.image.as_ref()),
+            now_ms,
+            op,
+            turn,
+        )?;
         let image = one
             .write
             .map_or_else(|| base.image.clone(), |write| write.image.map(EncodedItem));
@@ -164,9 +170,9 @@ impl Partition {
     fn write_of(
         &self,
         now_ms: u64,
-        version: &ItemVersion,
+        version: &ReplicatedItemVersion,
         latch: &Latch,
-    ) -> Result<WriteEffect, WriteError> {
+    ) -> Result<WriteEffect, ItemWriteRejection> {
         let op = match &version.image {
             Some(image) => WriteOp::Restore {
                 item: image.item()?,
@@ -179,7 +185,9 @@ impl Partition {
                 condition: None,
             },
         };
-        let write = self.run(BaseItemImage::Stored, now_ms, &op, latch)?.write;
+        let write = self
+            .run(WriteEvaluationBasis::Stored, now_ms, &op, latch)?
+            .write;
         Ok(write.ok_or(StoreError::NotShared)?)
     }
 }

@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::partition_spec::{HashRange, ItemKey};
+use crate::partition_spec::{HashRange, HashedItemKey};
 
 /// A non-empty range of a global table's item keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeySpan {
-    pub(super) from: ItemKey,
+    pub(super) from: HashedItemKey,
     /// The range's exclusive end; none at the table's end.
-    pub(super) to: Option<ItemKey>,
+    pub(super) to: Option<HashedItemKey>,
 }
 
 /// One page of results from a scan of a range of item keys, with the part of the range that is still unread.
@@ -23,7 +23,7 @@ pub struct KeyPage<T> {
 
 impl From<HashRange> for KeySpan {
     fn from(range: HashRange) -> KeySpan {
-        let key = |position: u64| ItemKey(position.to_be_bytes().to_vec());
+        let key = |position: u64| HashedItemKey(position.to_be_bytes().to_vec());
         KeySpan {
             from: key(range.first),
             to: range.last.checked_add(1).map(key),
@@ -31,10 +31,10 @@ impl From<HashRange> for KeySpan {
     }
 }
 
-impl From<ItemKey> for KeySpan {
-    fn from(key: ItemKey) -> KeySpan {
+impl From<HashedItemKey> for KeySpan {
+    fn from(key: HashedItemKey) -> KeySpan {
         KeySpan {
-            to: Some(ItemKey([&key.0[..], &[0]].concat())),
+            to: Some(HashedItemKey([&key.0[..], &[0]].concat())),
             from: key,
         }
     }
@@ -48,7 +48,7 @@ impl KeySpan {
     }
 
     /// The part of this range from `key` on, if any.
-    pub(super) fn starting_at(&self, key: ItemKey) -> Option<KeySpan> {
+    pub(super) fn starting_at(&self, key: HashedItemKey) -> Option<KeySpan> {
         let from = key.max(self.from.clone());
         self.to
             .as_ref()

@@ -16,8 +16,10 @@ mod version;
 
 pub use effect::GlobalTableEffect;
 pub use key_span::{KeyPage, KeySpan};
-pub use state::{GlobalReplicationState, LocalWriteMode, PeerRegionProgress, ReplicationPlan};
+pub use state::{
+    GlobalReplicationConfig, GlobalReplicationState, PeerRegionSendState, RegionWriteAdmission,
+};
 pub use version::{
-    Ballot, HybridTime, ItemVersion, PaxosLineage, PaxosRegister, QueuedWrite, RegionalReplicaId,
-    WriteTimestamp,
+    Ballot, GlobalWriteTimestamp, HybridTime, PaxosRegister, RegionalReplicaId,
+    ReplicatedItemVersion, ReplicationQueueEntry, VersionPaxosMetadata,
 };

@@ -5,46 +5,46 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 
-use quorate_journal::encrypted::Snapshot;
+use quorate_journal::encrypted::DatabaseReadSnapshot;
 
 use super::key_span::{KeyPage, KeySpan};
 use super::state::GlobalReplicationState;
 use super::version::{
-    AcceptorState, Ballot, HybridTime, ItemVersion, PaxosLineage, PaxosRegister, QueuedWrite,
-    WriteTimestamp,
+    AcceptorState, Ballot, GlobalWriteTimestamp, HybridTime, PaxosRegister, ReplicatedItemVersion,
+    ReplicationQueueEntry, VersionPaxosMetadata,
 };
 use crate::bytes::Bytes;
 use crate::changes::{ChangeSequence, EncodedItem};
 use crate::error::{ReadError, StoreError};
-use crate::key_layout::{self, RowKind};
-use crate::partition::{Partition, PartitionInner, SharedDatabase, VisiblePartitionState};
-use crate::partition_spec::{ItemKey, PartitionId};
-use crate::record;
+use crate::key_layout::{self, TableRowKind};
+use crate::partition::{NodeKeyValueDatabase, Partition, PartitionInner, VisiblePartitionState};
+use crate::partition_spec::{HashedItemKey, PartitionId};
+use crate::value_encoding;
 
 /// Bytes after which a page ends.
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
 impl GlobalReplicationState {
     pub(crate) fn load(
-        shared: &SharedDatabase,
+        shared: &NodeKeyValueDatabase,
         id: PartitionId,
     ) -> Result<GlobalReplicationState, StoreError> {
         let stored = shared.rows.get(key_layout::sharing_row(id))?;
         stored.map_or(Ok(GlobalReplicationState::default()), |bytes| {
-            record::decode(&bytes, "state of a global table")
+            value_encoding::decode(&bytes, "state of a global table")
         })
     }
 }
 
 /// A consistent snapshot of a partition's state and rows, taken between two write batches.
-pub(super) struct PartitionSnapshot<'a> {
+pub(super) struct PartitionReadSnapshot<'a> {
     inner: &'a PartitionInner,
     pub(super) state: Arc<VisiblePartitionState>,
-    rows: Snapshot,
+    rows: DatabaseReadSnapshot,
 }
 
-impl PartitionSnapshot<'_> {
-    fn row(&self, space: RowKind, key: &ItemKey) -> Vec<u8> {
+impl PartitionReadSnapshot<'_> {
+    fn row(&self, space: TableRowKind, key: &HashedItemKey) -> Vec<u8> {
         key_layout::row(self.state.spec().table, space, &key.0)
     }
 
@@ -57,30 +57,30 @@ impl PartitionSnapshot<'_> {
         self.bytes(row)?
             .map(|bytes| {
                 self.inner
-                    .poison_on_error(record::decode(&bytes, "row of a global table"))
+                    .poison_on_error(value_encoding::decode(&bytes, "row of a global table"))
             })
             .transpose()
     }
 
     pub(super) fn stamp(
         &self,
-        key: &ItemKey,
-    ) -> Result<Option<(WriteTimestamp, PaxosLineage)>, StoreError> {
-        self.value(self.row(RowKind::Stamps, key))
+        key: &HashedItemKey,
+    ) -> Result<Option<(GlobalWriteTimestamp, VersionPaxosMetadata)>, StoreError> {
+        self.value(self.row(TableRowKind::Stamps, key))
     }
 
-    fn vote(&self, key: &ItemKey) -> Result<AcceptorState, StoreError> {
+    fn vote(&self, key: &HashedItemKey) -> Result<AcceptorState, StoreError> {
         Ok(self
-            .value(self.row(RowKind::Votes, key))?
+            .value(self.row(TableRowKind::Votes, key))?
             .unwrap_or_default())
     }
 
-    fn version(&self, key: &ItemKey) -> Result<ItemVersion, StoreError> {
+    fn version(&self, key: &HashedItemKey) -> Result<ReplicatedItemVersion, StoreError> {
         let (stamp, lineage) = self.stamp(key)?.unwrap_or_default();
         let image = self
-            .bytes(self.row(RowKind::Items, key))?
+            .bytes(self.row(TableRowKind::Items, key))?
             .map(|bytes| EncodedItem(Bytes(bytes)));
-        Ok(ItemVersion {
+        Ok(ReplicatedItemVersion {
             key: key.clone(),
             stamp,
             lineage,
@@ -92,9 +92,9 @@ impl PartitionSnapshot<'_> {
     /// kind in `spaces`, until the page is full. The rest of `span` may lie in the next partition.
     fn page<T>(
         &self,
-        spaces: &[RowKind],
+        spaces: &[TableRowKind],
         span: &KeySpan,
-        read: impl Fn(&Self, ItemKey) -> Result<T, StoreError>,
+        read: impl Fn(&Self, HashedItemKey) -> Result<T, StoreError>,
     ) -> Result<KeyPage<T>, ReadError> {
         let spec = self.state.spec();
         let limit = self.inner.shared.limits.shared_page_items;
@@ -118,7 +118,7 @@ impl PartitionSnapshot<'_> {
                 let (row, value) = self
                     .inner
                     .poison_on_error(row.into_inner().map_err(StoreError::from))?;
-                let key = ItemKey(row[prefix.len()..].to_vec());
+                let key = HashedItemKey(row[prefix.len()..].to_vec());
                 if count >= limit || bytes >= PAGE_BYTES_MAX {
                     keys.split_off(&key);
                     end = Some(key);
@@ -139,13 +139,13 @@ impl PartitionSnapshot<'_> {
 }
 
 impl Partition {
-    pub(super) fn db_snapshot(&self) -> Result<PartitionSnapshot<'_>, StoreError> {
+    pub(super) fn db_snapshot(&self) -> Result<PartitionReadSnapshot<'_>, StoreError> {
         let inner = &*self.inner;
         // Check that the partition can serve reads before taking the lock, as well as after. A snapshot install holds the lock for
         // a long time, and the read should fail instead of waiting.
         inner.serving()?;
         let _one = inner.applying();
-        Ok(PartitionSnapshot {
+        Ok(PartitionReadSnapshot {
             inner,
             state: inner.serving()?,
             rows: inner.shared.db.snapshot(),
@@ -172,15 +172,16 @@ impl Partition {
         &self,
         from: ChangeSequence,
         limit: usize,
-    ) -> Result<Vec<QueuedWrite>, StoreError> {
+    ) -> Result<Vec<ReplicationQueueEntry>, StoreError> {
         let db_snapshot = self.db_snapshot()?;
         let mut page = Vec::new();
         let mut bytes = 0;
         let limit = limit.min(self.inner.shared.limits.shared_page_items);
         for at in (from.0..db_snapshot.state.head.sharing.next.0).take(limit) {
-            match db_snapshot
-                .value::<QueuedWrite>(key_layout::queue_row(self.id(), ChangeSequence(at)))?
-            {
+            match db_snapshot.value::<ReplicationQueueEntry>(key_layout::queue_row(
+                self.id(),
+                ChangeSequence(at),
+            ))? {
                 Some(queued) if bytes < PAGE_BYTES_MAX => {
                     bytes += queued.version.bytes();
                     page.push(queued);
@@ -196,9 +197,9 @@ impl Partition {
     ///
     /// # Errors
     /// When the key range begins in another partition, or the store failed.
-    pub fn versions(&self, span: &KeySpan) -> Result<KeyPage<ItemVersion>, ReadError> {
+    pub fn versions(&self, span: &KeySpan) -> Result<KeyPage<ReplicatedItemVersion>, ReadError> {
         self.db_snapshot()?.page(
-            &[RowKind::Items, RowKind::Marks],
+            &[TableRowKind::Items, TableRowKind::Marks],
             span,
             |db_snapshot, key| db_snapshot.version(&key),
         )
@@ -208,10 +209,13 @@ impl Partition {
     ///
     /// # Errors
     /// As `versions`.
-    pub fn tombstones(&self, span: &KeySpan) -> Result<KeyPage<(ItemKey, HybridTime)>, ReadError> {
+    pub fn tombstones(
+        &self,
+        span: &KeySpan,
+    ) -> Result<KeyPage<(HashedItemKey, HybridTime)>, ReadError> {
         self.db_snapshot()?
-            .page(&[RowKind::Marks], span, |db_snapshot, key| {
-                let time = db_snapshot.value(db_snapshot.row(RowKind::Marks, &key))?;
+            .page(&[TableRowKind::Marks], span, |db_snapshot, key| {
+                let time = db_snapshot.value(db_snapshot.row(TableRowKind::Marks, &key))?;
                 Ok((key, time.unwrap_or_default()))
             })
     }
@@ -220,9 +224,9 @@ impl Partition {
     ///
     /// # Errors
     /// As `versions`.
-    pub fn promises(&self, span: &KeySpan) -> Result<KeyPage<(ItemKey, Ballot)>, ReadError> {
+    pub fn promises(&self, span: &KeySpan) -> Result<KeyPage<(HashedItemKey, Ballot)>, ReadError> {
         self.db_snapshot()?
-            .page(&[RowKind::Votes], span, |db_snapshot, key| {
+            .page(&[TableRowKind::Votes], span, |db_snapshot, key| {
                 db_snapshot.vote(&key).map(|vote| (key, vote.promised))
             })
     }
@@ -232,9 +236,9 @@ impl Partition {
     ///
     /// # Errors
     /// As `versions`.
-    pub fn recent(&self, span: &KeySpan) -> Result<KeyPage<(ItemKey, Ballot)>, ReadError> {
+    pub fn recent(&self, span: &KeySpan) -> Result<KeyPage<(HashedItemKey, Ballot)>, ReadError> {
         self.db_snapshot()?.page(
-            &[RowKind::Marks, RowKind::Votes],
+            &[TableRowKind::Marks, TableRowKind::Votes],
             span,
             |db_snapshot, key| {
                 let (_, chosen) = db_snapshot.stamp(&key)?.unwrap_or_default();
@@ -252,7 +256,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the store failed.
-    pub fn is_early(&self, version: &ItemVersion) -> Result<bool, StoreError> {
+    pub fn is_early(&self, version: &ReplicatedItemVersion) -> Result<bool, StoreError> {
         let number = version.lineage.number();
         if number <= 1 || !self.is_strong() {
             return Ok(false);
@@ -271,7 +275,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the key belongs to another partition, or the store failed.
-    pub fn register(&self, key: &ItemKey) -> Result<PaxosRegister, ReadError> {
+    pub fn register(&self, key: &HashedItemKey) -> Result<PaxosRegister, ReadError> {
         let db_snapshot = self.db_snapshot()?;
         if !db_snapshot.state.spec().range.contains(key.position()) {
             return Err(ReadError::WrongPartition);

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::key_span::KeySpan;
-use super::version::{HybridTime, PaxosLineage, RegionalReplicaId, WriteTimestamp};
+use super::version::{GlobalWriteTimestamp, HybridTime, RegionalReplicaId, VersionPaxosMetadata};
 use crate::changes::ChangeSequence;
 use crate::partition_spec::HashRange;
 
 /// How a region's replica of a global table handles local writes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LocalWriteMode {
+pub enum RegionWriteAdmission {
     /// This region's replica accepts writes, and does not replicate them to other regions.
     #[default]
     Apart,
@@ -23,7 +23,7 @@ pub enum LocalWriteMode {
 
 /// The cross-region replication configuration that all partitions of a table follow. The default is that of a table in one region.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReplicationPlan {
+pub struct GlobalReplicationConfig {
     /// The member id of this region's replica of the global table.
     pub own: RegionalReplicaId,
     /// The other regions' replicas.
@@ -33,12 +33,12 @@ pub struct ReplicationPlan {
     /// Whether the table has multi-region strong consistency: a write needs a second region's vote.
     pub is_strong: bool,
     /// Whether this region's replica of the global table replicates its writes, keeps them local, or refuses them.
-    pub stance: LocalWriteMode,
+    pub stance: RegionWriteAdmission,
 }
 
 /// A global table partition's replication progress towards one other region: the data that it still has to send there.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PeerRegionProgress {
+pub struct PeerRegionSendState {
     /// The first entry of the replication queue that the peer region lacks.
     pub sent: ChangeSequence,
     /// The key range whose items and tombstones must still be sent to the peer region in a full copy. None if no copy is under way.
@@ -51,9 +51,9 @@ pub struct GlobalReplicationState {
     /// The revision of the replication configuration, so that a delayed older one is ignored.
     pub revision: u64,
     /// The global table's replication configuration: its regions and consistency mode.
-    pub plan: ReplicationPlan,
+    pub plan: GlobalReplicationConfig,
     /// Each peer's replication progress.
-    pub peers: BTreeMap<RegionalReplicaId, PeerRegionProgress>,
+    pub peers: BTreeMap<RegionalReplicaId, PeerRegionSendState>,
     /// The partition's hybrid logical clock: every later write gets a timestamp above this.
     pub clock: HybridTime,
     /// Every region has every write with a timestamp below this.
@@ -76,7 +76,7 @@ impl GlobalReplicationState {
 
     /// Whether the partition has yet to apply this revision of the global table's replication configuration.
     #[must_use]
-    pub fn lacks(&self, revision: u64, plan: &ReplicationPlan) -> bool {
+    pub fn lacks(&self, revision: u64, plan: &GlobalReplicationConfig) -> bool {
         revision > self.revision && *plan != self.plan
     }
 
@@ -99,31 +99,37 @@ impl GlobalReplicationState {
     /// Whether this region may commit a write on its own. False with multi-region strong consistency, and for a replica that is
     /// about to be deleted.
     pub(crate) fn takes_writes(&self) -> bool {
-        !self.plan.is_strong && self.plan.stance != LocalWriteMode::Closed
+        !self.plan.is_strong && self.plan.stance != RegionWriteAdmission::Closed
     }
 
     /// Resolves a global table conflict: whether an item version from another region replaces the local version `here`.
     pub(super) fn prefers(
         &self,
-        stamp: WriteTimestamp,
-        lineage: &PaxosLineage,
-        here: Option<(WriteTimestamp, PaxosLineage)>,
+        stamp: GlobalWriteTimestamp,
+        lineage: &VersionPaxosMetadata,
+        here: Option<(GlobalWriteTimestamp, VersionPaxosMetadata)>,
     ) -> bool {
-        let rank =
-            |stamp, lineage: &PaxosLineage| (self.plan.is_strong.then_some(lineage.ballot), stamp);
+        let rank = |stamp, lineage: &VersionPaxosMetadata| {
+            (self.plan.is_strong.then_some(lineage.ballot), stamp)
+        };
         stamp.time >= self.horizon
             && here.is_none_or(|here| rank(stamp, lineage) > rank(here.0, &here.1))
     }
 
     /// Applies a global table's new replication configuration. `all` is the key range to copy to a new peer region; none when the
     /// partition is empty.
-    pub(super) fn follow(&mut self, revision: u64, plan: ReplicationPlan, all: Option<&KeySpan>) {
+    pub(super) fn follow(
+        &mut self,
+        revision: u64,
+        plan: GlobalReplicationConfig,
+        all: Option<&KeySpan>,
+    ) {
         // The writes of a region that left the global table may have reached only some of the others. So all items are copied to
         // every peer region again.
         let copies_again = plan.departed != self.plan.departed;
         self.peers.retain(|member, _| plan.peers.contains(member));
         for member in &plan.peers {
-            let fresh = PeerRegionProgress {
+            let fresh = PeerRegionSendState {
                 sent: self.next,
                 copy: all.cloned(),
             };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::changes::EncodedItem;
-use crate::partition_spec::ItemKey;
+use crate::partition_spec::HashedItemKey;
 
 /// The id of one region's replica of a global table. A region that rejoins gets a new id.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ impl HybridTime {
 
 /// A write's timestamp and region, which order versions. An item written before its table became global has the lowest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct WriteTimestamp {
+pub struct GlobalWriteTimestamp {
     /// The hybrid clock time of the write.
     pub time: HybridTime,
     /// The replica that made the write.
@@ -44,7 +44,7 @@ pub struct Ballot {
 /// The Paxos metadata of one version of an item: the ballot that proposed it, and the writes that it includes. Empty in an
 /// eventually consistent global table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PaxosLineage {
+pub struct VersionPaxosMetadata {
     /// The Paxos ballot that proposed the version.
     pub ballot: Ballot,
     /// For each region, the Paxos ballot of its last write that this item version includes. From this, a proposer learns whether
@@ -56,7 +56,7 @@ pub struct PaxosLineage {
 /// 3 pass that entry on unchanged.
 const COUNTER: RegionalReplicaId = RegionalReplicaId(0);
 
-impl PaxosLineage {
+impl VersionPaxosMetadata {
     /// This version's sequence number among the writes of its item. Nodes of storage format 3 do not increment it.
     #[must_use]
     pub fn number(&self) -> u64 {
@@ -71,18 +71,18 @@ impl PaxosLineage {
 
 /// One version of an item, as the regions of a global table exchange it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ItemVersion {
+pub struct ReplicatedItemVersion {
     /// The item's key.
-    pub key: ItemKey,
+    pub key: HashedItemKey,
     /// The timestamp and region that order an item's versions in an eventually consistent global table.
-    pub stamp: WriteTimestamp,
+    pub stamp: GlobalWriteTimestamp,
     /// The Paxos ballots that order an item's versions in a strongly consistent global table.
-    pub lineage: PaxosLineage,
+    pub lineage: VersionPaxosMetadata,
     /// The item; none when it is deleted.
     pub image: Option<EncodedItem>,
 }
 
-impl ItemVersion {
+impl ReplicatedItemVersion {
     pub(super) fn bytes(&self) -> usize {
         self.key.0.len() + self.image.as_ref().map_or(0, |image| image.0.0.len())
     }
@@ -90,18 +90,18 @@ impl ItemVersion {
 
 /// A write in the queue for replication to other regions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct QueuedWrite {
+pub struct ReplicationQueueEntry {
     /// When the queued write was made, by the local region's clock.
     pub at_ms: u64,
     /// The item version that the queued write produced.
-    pub version: ItemVersion,
+    pub version: ReplicatedItemVersion,
 }
 
 /// A Paxos acceptor's stored state for one item. It is kept until its ballot or a later one is known to be chosen.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct AcceptorState {
     pub(super) promised: Ballot,
-    pub(super) accepted: Option<ItemVersion>,
+    pub(super) accepted: Option<ReplicatedItemVersion>,
 }
 
 /// A snapshot of one item's Paxos state in a strongly consistent global table.
@@ -110,7 +110,7 @@ pub struct PaxosRegister {
     /// The highest Paxos ballot promised. No lower one is accepted.
     pub promised: Ballot,
     /// The item version with the highest Paxos ballot that was accepted, or is known to be chosen.
-    pub accepted: ItemVersion,
+    pub accepted: ReplicatedItemVersion,
     /// The Paxos ballots of the item's committed version, which is the one that readers see.
-    pub chosen: PaxosLineage,
+    pub chosen: VersionPaxosMetadata,
 }

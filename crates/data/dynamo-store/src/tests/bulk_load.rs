@@ -21,7 +21,7 @@ fn items() -> impl Iterator<Item = Item> {
 }
 
 fn seeds(home: &TempStore) -> BulkLoadRows {
-    let mut unsorted = UnsortedItems::new(base_spec(), home.folder.path(), 1_000).unwrap();
+    let mut unsorted = UnsortedBulkLoadItems::new(base_spec(), home.folder.path(), 1_000).unwrap();
     items().for_each(|item| unsorted.add(&item).unwrap());
     unsorted.sort().unwrap()
 }
@@ -57,7 +57,7 @@ fn contents(store: &PartitionStore) -> impl PartialEq + use<> {
     let mut rows = dump(&all[0]);
     rows.retain(|(key, _)| !key.starts_with(&key_layout::partitions()));
     assert!(rows.len() > 1_000);
-    let sum = |of: fn(PartitionStats) -> u64| all.iter().map(|p| of(p.stats())).sum::<u64>();
+    let sum = |of: fn(PartitionSizeStats) -> u64| all.iter().map(|p| of(p.stats())).sum::<u64>();
     (rows, sum(|stats| stats.items), sum(|stats| stats.bytes))
 }
 

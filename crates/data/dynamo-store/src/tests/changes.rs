@@ -39,7 +39,7 @@ fn only_an_open_tap_gets_changes_and_a_late_word_does_not_open_it_again() {
     let home = TempStore::open();
     let partition = home.base(1);
     write(&partition, &set("a", 1));
-    assert_eq!(partition.change_log(), ChangeLog::default());
+    assert_eq!(partition.change_log(), ChangeLogMetadata::default());
     set_taps(&partition, 1, &[true], 0);
     let answer = write(&partition, &set("a", 2));
     set_taps(&partition, 2, &[false], 0);

@@ -163,11 +163,13 @@ fn a_removal_that_was_cut_short_ends_when_the_store_opens() {
         &partition,
         &put(r#"{"pk":{"S":"p"},"sk":{"N":"1"},"a":{"N":"1"}}"#),
     );
-    let removing =
-        crate::partition::AppliedMetadata::empty(crate::partition::PartitionStatus::Removing);
+    let removing = crate::partition::PartitionApplyState::empty(
+        crate::partition::PartitionStorageStatus::Removing,
+    );
     let row = crate::key_layout::head_row(PartitionId(1));
     let rows = &partition.inner.shared.rows;
-    rows.insert(row, crate::record::encode(&removing)).unwrap();
+    rows.insert(row, crate::value_encoding::encode(&removing))
+        .unwrap();
     home.store.flush().unwrap();
     let TempStore { store, folder } = home;
     drop((store, partition));

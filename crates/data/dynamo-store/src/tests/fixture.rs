@@ -72,7 +72,7 @@ pub(crate) fn base_spec() -> PartitionSpec {
             projection: IndexProjection::All,
         }],
         ttl_attribute: Some(String::from("exp")),
-        kind: PartitionKind::Base,
+        kind: PartitionOwnerKind::Base,
     }
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn index_spec() -> PartitionSpec {
     PartitionSpec {
         table: INDEX,
         schema: base_spec().global_indexes[0].schema.clone(),
-        kind: PartitionKind::IndexOf { base: schema() },
+        kind: PartitionOwnerKind::IndexOf { base: schema() },
         ..plain_spec()
     }
 }
@@ -122,12 +122,12 @@ pub(crate) fn placeholders(values: &str) -> Placeholders {
 }
 
 pub(crate) fn condition(text: &str, values: &str) -> Condition {
-    let kind = quorate_dynamo_lang::ConditionKind::Condition;
+    let kind = quorate_dynamo_lang::ConditionParameterKind::Condition;
     Condition::parse(kind, text, &mut placeholders(values)).unwrap()
 }
 
 pub(crate) fn latched(partition: &Partition, ops: &[WriteOp]) -> Latch {
-    let keys: Vec<ItemKey> = ops
+    let keys: Vec<HashedItemKey> = ops
         .iter()
         .map(|op| partition.key(op.key()).unwrap())
         .collect();
@@ -138,7 +138,10 @@ pub(crate) fn latched(partition: &Partition, ops: &[WriteOp]) -> Latch {
     runtime.block_on(partition.latch(&keys)).unwrap()
 }
 
-pub(crate) fn evaluate(partition: &Partition, op: &WriteOp) -> Result<EvaluatedWrite, WriteError> {
+pub(crate) fn evaluate(
+    partition: &Partition,
+    op: &WriteOp,
+) -> Result<EvaluatedWrite, ItemWriteRejection> {
     let latch = latched(partition, std::slice::from_ref(op));
     partition.evaluate(1_000, op, &latch)
 }
@@ -152,7 +155,7 @@ pub(crate) fn apply(partition: &Partition, effect: &[u8]) -> ApplyOutcome {
 }
 
 /// Evaluates and applies a write, and returns its result.
-pub(crate) fn write(partition: &Partition, op: &WriteOp) -> WriteAnswer {
+pub(crate) fn write(partition: &Partition, op: &WriteOp) -> ItemWriteResponse {
     let evaluated = evaluate(partition, op).unwrap();
     if let Some(effect) = evaluated.effect {
         assert_eq!(apply(partition, &effect), ApplyOutcome::Applied);
@@ -160,9 +163,9 @@ pub(crate) fn write(partition: &Partition, op: &WriteOp) -> WriteAnswer {
     evaluated.answer
 }
 
-pub(crate) fn everything() -> ScanPlan {
-    ScanPlan {
-        index: IndexRef::Table,
+pub(crate) fn everything() -> ScanPageRequest {
+    ScanPageRequest {
+        index: ReadIndexSelector::Table,
         range: HashRange::ALL,
         start: None,
         wanted: PageReadOptions::default(),

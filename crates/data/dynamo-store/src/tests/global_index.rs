@@ -75,8 +75,8 @@ fn an_index_is_paged_by_both_keys() {
         write(&base, &indexed(sk, "g", 1));
     }
     drain(&base, &index);
-    let mut plan = QueryPlan {
-        index: IndexRef::Table,
+    let mut plan = QueryPageRequest {
+        index: ReadIndexSelector::Table,
         condition: quorate_dynamo_lang::KeyCondition {
             hash: vec![(
                 String::from("g"),

@@ -109,7 +109,7 @@ fn take(partition: &Partition, model: &mut ReferenceTable, step: ModelOperation)
                 }
                 None => assert!(matches!(
                     evaluate(partition, &op),
-                    Err(WriteError::ConditionFailed { old: None })
+                    Err(ItemWriteRejection::ConditionFailed { old: None })
                 )),
             }
         }
@@ -157,7 +157,7 @@ fn check(base: &Partition, index: &Partition, model: &ReferenceTable) {
     };
     let wanted: Vec<Item> = items.iter().filter_map(local).collect();
     let mut plan = everything();
-    plan.index = IndexRef::Local(LOCAL);
+    plan.index = ReadIndexSelector::Local(LOCAL);
     assert_eq!(sorted(base.scan(&plan).unwrap().items), sorted(wanted));
     for pk in ["p", "q"] {
         let mine = items

@@ -1,6 +1,6 @@
 //! Tests of paginated queries and scans of a DynamoDB partition.
 
-use quorate_dynamo_lang::{AttributeValue, KeyCondition, Number, Projection, SortCondition};
+use quorate_dynamo_lang::{AttributeValue, KeyCondition, Number, Projection, SortKeyCondition};
 
 use super::*;
 
@@ -29,9 +29,9 @@ fn number(n: i64) -> AttributeValue {
     AttributeValue::N(Number::from_parts(i128::from(n), 0).unwrap())
 }
 
-fn query(range: Option<SortCondition>) -> QueryPlan {
-    QueryPlan {
-        index: IndexRef::Table,
+fn query(range: Option<SortKeyCondition>) -> QueryPageRequest {
+    QueryPageRequest {
+        index: ReadIndexSelector::Table,
         condition: KeyCondition {
             hash: vec![(String::from("pk"), AttributeValue::S(String::from("q")))],
             range_equals: Vec::new(),
@@ -56,20 +56,20 @@ fn sort_conditions_choose_a_range() {
     let home = TempStore::open();
     let partition = filled(&home);
     let found = |sort| numbers(&partition.query(&query(Some(sort))).unwrap(), "sk");
-    assert_eq!(found(SortCondition::Eq(number(-3))), [-3]);
-    assert_eq!(found(SortCondition::Lt(number(-3))), [-5, -4]);
-    assert_eq!(found(SortCondition::Le(number(-3))), [-5, -4, -3]);
-    assert_eq!(found(SortCondition::Gt(number(2))), [3, 4]);
-    assert_eq!(found(SortCondition::Ge(number(2))), [2, 3, 4]);
+    assert_eq!(found(SortKeyCondition::Eq(number(-3))), [-3]);
+    assert_eq!(found(SortKeyCondition::Lt(number(-3))), [-5, -4]);
+    assert_eq!(found(SortKeyCondition::Le(number(-3))), [-5, -4, -3]);
+    assert_eq!(found(SortKeyCondition::Gt(number(2))), [3, 4]);
+    assert_eq!(found(SortKeyCondition::Ge(number(2))), [2, 3, 4]);
     assert_eq!(
-        found(SortCondition::Between(number(-1), number(1))),
+        found(SortKeyCondition::Between(number(-1), number(1))),
         [-1, 0, 1]
     );
-    assert!(found(SortCondition::Between(number(1), number(-1))).is_empty());
+    assert!(found(SortKeyCondition::Between(number(1), number(-1))).is_empty());
     let all = partition.query(&query(None)).unwrap();
     assert_eq!(numbers(&all, "sk"), Vec::from_iter(-5..5));
     assert_eq!(all.last, None);
-    let wrong = query(Some(SortCondition::BeginsWith(number(1))));
+    let wrong = query(Some(SortKeyCondition::BeginsWith(number(1))));
     assert!(matches!(
         partition.query(&wrong),
         Err(ReadError::Validation(_))
@@ -88,7 +88,7 @@ fn begins_with_takes_what_starts_so() {
             &put(&format!(r#"{{"pk":{{"S":"q"}},"sk":{{"S":"{sk}"}}}}"#)),
         );
     }
-    let plan = query(Some(SortCondition::BeginsWith(AttributeValue::S(
+    let plan = query(Some(SortKeyCondition::BeginsWith(AttributeValue::S(
         String::from("ab"),
     ))));
     let found = partition.query(&plan).unwrap();
@@ -102,8 +102,8 @@ fn pages_follow_each_other_in_both_directions() {
     let home = TempStore::open();
     let partition = filled(&home);
     for (index, name, wanted) in [
-        (IndexRef::Table, "sk", Vec::from_iter(-5..5)),
-        (IndexRef::Local(LOCAL), "a", vec![-4, -2, 0, 2, 4]),
+        (ReadIndexSelector::Table, "sk", Vec::from_iter(-5..5)),
+        (ReadIndexSelector::Local(LOCAL), "a", vec![-4, -2, 0, 2, 4]),
     ] {
         for forward in [true, false] {
             let mut plan = query(None);
@@ -152,7 +152,7 @@ fn a_local_index_has_its_projection_or_the_whole_item() {
     let home = TempStore::open();
     let partition = filled(&home);
     let mut plan = query(None);
-    plan.index = IndexRef::Local(LOCAL);
+    plan.index = ReadIndexSelector::Local(LOCAL);
     let page = partition.query(&plan).unwrap();
     assert!(
         page.items
@@ -183,7 +183,7 @@ fn a_start_that_does_not_fit_is_refused() {
     let home = TempStore::open();
     let partition = filled(&home);
     let message = |start: Item| {
-        let mut plan = query(Some(SortCondition::Gt(number(0))));
+        let mut plan = query(Some(SortKeyCondition::Gt(number(0))));
         plan.start = Some(start);
         match partition.query(&plan) {
             Err(ReadError::Validation(error)) => error.message,
@@ -205,7 +205,7 @@ fn a_start_that_does_not_fit_is_refused() {
 fn segments_of_a_scan_are_disjoint_and_complete() {
     let home = TempStore::open();
     let partition = filled(&home);
-    for index in [IndexRef::Table, IndexRef::Local(LOCAL)] {
+    for index in [ReadIndexSelector::Table, ReadIndexSelector::Local(LOCAL)] {
         let mut found = Vec::new();
         for segment in 0..4_u64 {
             let first = segment << 62;
@@ -232,7 +232,11 @@ fn segments_of_a_scan_are_disjoint_and_complete() {
         let count = found.len();
         found.sort();
         found.dedup();
-        let wanted = if index == IndexRef::Table { 30 } else { 15 };
+        let wanted = if index == ReadIndexSelector::Table {
+            30
+        } else {
+            15
+        };
         assert_eq!((found.len(), count), (wanted, wanted));
     }
 }
@@ -281,7 +285,7 @@ fn pages_get_over_deleted_rows_and_their_space_comes_back() {
     };
     let scan = |start| {
         partition
-            .scan(&ScanPlan {
+            .scan(&ScanPageRequest {
                 start,
                 ..everything()
             })
@@ -292,7 +296,7 @@ fn pages_get_over_deleted_rows_and_their_space_comes_back() {
     for forward in [true, false] {
         let ask = |start| {
             partition
-                .query(&QueryPlan {
+                .query(&QueryPageRequest {
                     forward,
                     start,
                     ..query(None)

@@ -13,7 +13,7 @@ fn follow(
     partition: &Partition,
     epoch: u64,
     op: &WriteOp,
-) -> Result<(Vec<u8>, Option<PipelinedWriteGuard>), WriteError> {
+) -> Result<(Vec<u8>, Option<PipelinedWriteGuard>), ItemWriteRejection> {
     let latch = latched(partition, std::slice::from_ref(op));
     let mut evaluated = partition.evaluate_after(epoch, 1_000, op, &latch)?;
     let key = partition.key(op.key()).unwrap();
@@ -85,7 +85,10 @@ fn nothing_follows_over_a_change_of_the_indexes() {
     assert_eq!(apply(&partition, &set.encode()), ApplyOutcome::Applied);
     // The index change made the first write stale, so a second write must not be pipelined on top of its result.
     let refused = follow(&partition, EPOCH, &add()).unwrap_err();
-    assert!(matches!(refused, WriteError::OnTheirWay), "{refused}");
+    assert!(
+        matches!(refused, ItemWriteRejection::OnTheirWay),
+        "{refused}"
+    );
     assert_eq!(apply(&partition, &stale), ApplyOutcome::Stale);
     drop(expected);
     let (effect, _expected) = follow(&partition, EPOCH, &add()).unwrap();
@@ -107,7 +110,10 @@ fn a_condition_sees_what_is_expected() {
     };
     let (_effect, expected) = follow(&partition, EPOCH, &once).unwrap();
     let refused = follow(&partition, EPOCH, &once).unwrap_err();
-    assert!(matches!(refused, WriteError::ConditionFailed { .. }));
+    assert!(matches!(
+        refused,
+        ItemWriteRejection::ConditionFailed { .. }
+    ));
     drop(expected);
     assert!(follow(&partition, EPOCH, &once).is_ok());
 }

@@ -126,14 +126,14 @@ fn a_bad_snapshot_leaves_no_state_and_a_good_one_heals() {
 }
 
 /// A reader of Raft snapshot bytes that copies the store's folder at each read, to capture the intermediate states on disk.
-struct StateCapturingReader<'a> {
+struct FolderCopyingReader<'a> {
     bytes: &'a [u8],
     folder: &'a Path,
     copies: PathBuf,
     reads: usize,
 }
 
-impl Read for StateCapturingReader<'_> {
+impl Read for FolderCopyingReader<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         copy(self.folder, &self.copies.join(self.reads.to_string()));
         self.reads += 1;
@@ -158,7 +158,7 @@ fn a_crash_at_any_step_of_the_reading_leaves_the_old_state_or_none_and_reading_a
     other.store.flush().unwrap();
     let old_mark = to.mark().unwrap();
     let copies = TempDir::new().unwrap();
-    let mut stream = StateCapturingReader {
+    let mut stream = FolderCopyingReader {
         bytes: &bytes,
         folder: other.folder.path(),
         copies: copies.path().to_owned(),

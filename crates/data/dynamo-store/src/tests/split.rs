@@ -15,7 +15,7 @@ fn filled(home: &TempStore) -> Partition {
     partition
 }
 
-fn split(partition: &Partition) -> (SplitPlan, PartitionEffect) {
+fn split(partition: &Partition) -> (PartitionSplitPoint, PartitionEffect) {
     let plan = partition.plan_split().unwrap().unwrap();
     let effect = PartitionEffect::Split {
         at: plan.at,
@@ -54,7 +54,7 @@ fn both_sides_have_what_one_had() {
     assert_eq!(expired(&left), left.stats().items);
     assert_eq!(expired(&right), right.stats().items);
     let mut plan = everything();
-    plan.index = IndexRef::Local(LOCAL);
+    plan.index = ReadIndexSelector::Local(LOCAL);
     assert_eq!(
         right.scan(&plan).unwrap().items.len() as u64,
         right.stats().items

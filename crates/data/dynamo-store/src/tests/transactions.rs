@@ -4,7 +4,7 @@ use super::*;
 
 const TXN: TxnId = TxnId(42);
 
-fn prepared(partition: &Partition, ops: &[WriteOp]) -> Vec<WriteAnswer> {
+fn prepared(partition: &Partition, ops: &[WriteOp]) -> Vec<ItemWriteResponse> {
     let latch = latched(partition, ops);
     let prepared = partition.prepare(5_000, TXN, ops, &latch).unwrap();
     assert_eq!(apply(partition, &prepared.effect), ApplyOutcome::Applied);
@@ -34,7 +34,7 @@ fn locked_items_are_not_written_by_others_until_the_commit() {
         let read = partition.read(&key("p", sk)).unwrap();
         assert_eq!(read.locked, Some(TXN));
         let conflict = evaluate(&partition, &delete("p", sk));
-        assert!(matches!(conflict, Err(WriteError::Conflict(TXN))));
+        assert!(matches!(conflict, Err(ItemWriteRejection::Conflict(TXN))));
     }
     write(&partition, &put(r#"{"pk":{"S":"p"},"sk":{"N":"4"}}"#));
     assert_eq!(partition.get(&key("p", 1)).unwrap(), None);
@@ -80,9 +80,9 @@ fn each_operation_has_its_own_reason() {
     assert!(matches!(
         reasons[..],
         [
-            Some(WriteError::Conflict(TXN)),
+            Some(ItemWriteRejection::Conflict(TXN)),
             None,
-            Some(WriteError::ConditionFailed { old: None })
+            Some(ItemWriteRejection::ConditionFailed { old: None })
         ]
     ));
 }
@@ -110,12 +110,12 @@ fn locks_are_found_again_after_a_restart() {
     let store = PartitionStore::open(folder.path()).unwrap();
     let partition = store.partition(PartitionId(1)).unwrap().unwrap();
     assert!(partition.locks(5_000).unwrap().is_empty());
-    let lock = TransactionLock {
+    let lock = PreparedTransactionLocks {
         txn: TXN,
         at_ms: 5_000,
         keys: 3,
     };
     assert_eq!(partition.locks(5_001).unwrap(), [lock]);
     let conflict = evaluate(&partition, &delete("p", 1));
-    assert!(matches!(conflict, Err(WriteError::Conflict(TXN))));
+    assert!(matches!(conflict, Err(ItemWriteRejection::Conflict(TXN))));
 }

@@ -6,7 +6,7 @@ use super::*;
 
 fn refused(partition: &Partition, op: &WriteOp) -> String {
     match evaluate(partition, op) {
-        Err(WriteError::Validation(error)) => error.message,
+        Err(ItemWriteRejection::Validation(error)) => error.message,
         other => panic!("{other:?}"),
     }
 }
@@ -43,7 +43,7 @@ fn a_condition_that_does_not_hold_gives_the_item() {
     };
     write(&partition, &op);
     match evaluate(&partition, &op) {
-        Err(WriteError::ConditionFailed { old }) => assert_eq!(old, Some(item(there))),
+        Err(ItemWriteRejection::ConditionFailed { old }) => assert_eq!(old, Some(item(there))),
         other => panic!("{other:?}"),
     }
 }
@@ -181,7 +181,7 @@ fn an_item_collection_has_a_limit() {
     };
     write(&partition, &large("p", 1));
     let full = evaluate(&partition, &large("p", 2));
-    assert!(matches!(full, Err(WriteError::CollectionFull)));
+    assert!(matches!(full, Err(ItemWriteRejection::CollectionFull)));
     write(&partition, &large("q", 2));
     write(&partition, &delete("p", 1));
     write(&partition, &large("p", 2));
@@ -258,7 +258,7 @@ fn a_write_needs_its_latch_and_its_range() {
     let other = partition.evaluate(0, &delete("p", 2), &latch);
     assert!(matches!(
         other,
-        Err(WriteError::Store(StoreError::NotLatched))
+        Err(ItemWriteRejection::Store(StoreError::NotLatched))
     ));
     let narrow = PartitionSpec {
         table: StoredTableId(99),
@@ -267,7 +267,7 @@ fn a_write_needs_its_latch_and_its_range() {
     };
     let narrow = home.store.create(PartitionId(2), narrow).unwrap();
     let elsewhere = evaluate(&narrow, &delete("p", 1));
-    assert!(matches!(elsewhere, Err(WriteError::WrongPartition)));
+    assert!(matches!(elsewhere, Err(ItemWriteRejection::WrongPartition)));
     assert!(matches!(
         narrow.get(&key("p", 1)),
         Err(ReadError::WrongPartition)

@@ -32,7 +32,7 @@ const ANCESTORS_MAX: usize = 64;
 
 /// Why CPU and memory limits do not apply.
 #[derive(Debug, thiserror::Error)]
-pub enum NoLimitsReason {
+pub enum CgroupUnavailableReason {
     /// The host has only cgroup v1, or none.
     #[error("cgroup v2 is not mounted")]
     NoHierarchy,
@@ -48,12 +48,12 @@ pub enum NoLimitsReason {
 }
 
 /// The cgroup that Quorate was started in.
-pub(crate) fn own_group() -> Result<PathBuf, NoLimitsReason> {
+pub(crate) fn own_group() -> Result<PathBuf, CgroupUnavailableReason> {
     let root = super::mount_point(&fs::read_to_string("/proc/self/mounts")?)
-        .ok_or(NoLimitsReason::NoHierarchy)?;
+        .ok_or(CgroupUnavailableReason::NoHierarchy)?;
     let groups = fs::read_to_string("/proc/self/cgroup")?;
     let own = groups.lines().find_map(|line| line.strip_prefix("0::/"));
-    let mut group = root.join(own.ok_or(NoLimitsReason::NoHierarchy)?);
+    let mut group = root.join(own.ok_or(CgroupUnavailableReason::NoHierarchy)?);
     if group.ends_with(SUPERVISORS) {
         group.pop();
     }
@@ -65,11 +65,11 @@ pub(crate) fn own_group() -> Result<PathBuf, NoLimitsReason> {
 ///
 /// # Errors
 /// The reason why engines run without limits.
-pub fn enable_limits() -> Result<(), NoLimitsReason> {
+pub fn enable_limits() -> Result<(), CgroupUnavailableReason> {
     enable(&own_group()?)
 }
 
-pub(super) fn enable(group: &Path) -> Result<(), NoLimitsReason> {
+pub(super) fn enable(group: &Path) -> Result<(), CgroupUnavailableReason> {
     // Only the root cgroup lacks `cgroup.type`, and it is exempt from the "no internal processes" rule.
     let is_root = !group.join("cgroup.type").exists();
     if !is_root {
@@ -78,7 +78,7 @@ pub(super) fn enable(group: &Path) -> Result<(), NoLimitsReason> {
     let offered = fs::read_to_string(group.join("cgroup.controllers"))?;
     let is_offered = |name: &str| offered.split_whitespace().any(|word| word == name);
     if let Some(missing) = CONTROLLERS.into_iter().find(|name| !is_offered(name)) {
-        return Err(NoLimitsReason::NoController(missing));
+        return Err(CgroupUnavailableReason::NoController(missing));
     }
     for rounds_left in (0..ROUNDS_MAX).rev() {
         match fs::write(group.join("cgroup.subtree_control"), "+cpu +memory") {
@@ -112,14 +112,14 @@ fn processes(group: &Path) -> io::Result<Vec<u32>> {
         .collect()
 }
 
-fn vacate(group: &Path) -> Result<(), NoLimitsReason> {
+fn vacate(group: &Path) -> Result<(), CgroupUnavailableReason> {
     let leaf = group.join(SUPERVISORS);
     for _ in 0..ROUNDS_MAX {
         let (own, others): (Vec<u32>, Vec<u32>) =
             processes(group)?.into_iter().partition(|pid| is_own(*pid));
         // List the cgroup again: one of our processes that has just exited looks foreign, but is gone from the second listing.
         if processes(group)?.iter().any(|pid| others.contains(pid)) {
-            return Err(NoLimitsReason::Shared);
+            return Err(CgroupUnavailableReason::Shared);
         }
         if own.is_empty() {
             break;

@@ -7,11 +7,11 @@ use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{AccessFlags, Uid, access, setresuid};
 use serde::{Deserialize, Serialize};
 
-use super::confinement::SYSTEM;
+use super::path_policy::SYSTEM;
 use super::{Sandbox, file_rules, system_calls, user_ids};
+use crate::guard::EngineGuardProgram;
 use crate::rootfs::{self, InstallLocation};
-use crate::supervisor::SupervisorProgram;
-use crate::version_text::output_of;
+use crate::version_output::output_of;
 
 /// The versions of Landlock that cover truncation, signals, and Unix sockets with a path.
 const LANDLOCK_FILES: u8 = 3;
@@ -39,7 +39,7 @@ impl SandboxMechanisms {
     ///
     /// # Errors
     /// If the subprocess cannot be run.
-    pub fn probe(guard: &SupervisorProgram) -> io::Result<SandboxMechanisms> {
+    pub fn probe(guard: &EngineGuardProgram) -> io::Result<SandboxMechanisms> {
         Ok(serde_json::from_str(&output_of(&mut guard.probe())?)?)
     }
 

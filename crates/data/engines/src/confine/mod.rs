@@ -8,13 +8,13 @@
 //! - The supervisor process (guard) stays outside of Landlock's domain and of the seccomp filter.
 //! - Nothing here knows which engine runs.
 
-mod confinement;
 mod file_rules;
 mod mechanisms;
+mod path_policy;
 mod sandbox;
 mod system_calls;
 pub mod user_ids;
 
-pub use confinement::SandboxSettings;
 pub use mechanisms::SandboxMechanisms;
+pub use path_policy::SandboxSettings;
 pub(crate) use sandbox::{DEVICES, Sandbox};

@@ -9,7 +9,7 @@ const LINES_MAX: usize = 10_000;
 
 /// The next chunk of an engine's log, read for export.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct LogExcerpt {
+pub struct LogExportChunk {
     /// The log text, in whole lines unless one exceeds a mebibyte.
     pub text: String,
     /// The cursor for the next read: the log file's identity, and the offset after the text.
@@ -49,12 +49,12 @@ impl LogFolder {
         self,
         log: EngineLogKind,
         after: (u64, u64),
-    ) -> Result<LogExcerpt, EngineError> {
+    ) -> Result<LogExportChunk, EngineError> {
         let read = move || {
             self.open(log)?.map_or(
-                Ok(LogExcerpt {
+                Ok(LogExportChunk {
                     end: after,
-                    ..LogExcerpt::default()
+                    ..LogExportChunk::default()
                 }),
                 |log| log.excerpt(after),
             )
@@ -66,14 +66,14 @@ impl LogFolder {
 }
 
 impl OpenLogFile {
-    fn excerpt(&self, after: (u64, u64)) -> Result<LogExcerpt, EngineError> {
+    fn excerpt(&self, after: (u64, u64)) -> Result<LogExportChunk, EngineError> {
         let size = self.stretches().last().map_or(0, |part| part.to);
         let known = Some(after.1).filter(|at| after.0 == self.identity() && *at <= size);
         let at = known.unwrap_or(0);
         let Some(part) = self.stretches().iter().find(|part| part.to > at) else {
-            return Ok(LogExcerpt {
+            return Ok(LogExportChunk {
                 end: after,
-                ..LogExcerpt::default()
+                ..LogExportChunk::default()
             });
         };
         let mut portion = self.read(part, at, Some(LINES_MAX))?;
@@ -81,14 +81,14 @@ impl OpenLogFile {
             // The engine is still writing the last line, so return only complete lines.
             let whole = portion.text.matches('\n').count();
             if whole == 0 {
-                return Ok(LogExcerpt {
+                return Ok(LogExportChunk {
                     end: after,
-                    ..LogExcerpt::default()
+                    ..LogExportChunk::default()
                 });
             }
             portion = self.read(part, at, Some(whole))?;
         }
-        Ok(LogExcerpt {
+        Ok(LogExportChunk {
             text: portion.text,
             end: (self.identity(), portion.end),
             dropped: known.map_or(0, |at| part.from.saturating_sub(at)),

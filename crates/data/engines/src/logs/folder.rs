@@ -11,8 +11,8 @@ use nix::sys::stat::Mode;
 use super::hour_index::LogHourIndex;
 use super::open_log::OpenLogFile;
 use super::trim::bound;
-use crate::account::EngineAccount;
 use crate::error::EngineError;
+use crate::os_account::EngineOsAccount;
 
 /// The name of the log folder inside a database server's folder.
 const FOLDER: &str = "log";
@@ -106,7 +106,11 @@ impl LogFolder {
     ///
     /// # Errors
     /// [`EngineError::Io`]: the remaining log files were not processed.
-    pub fn index_and_trim(&self, account: &EngineAccount, now_ms: u64) -> Result<(), EngineError> {
+    pub fn index_and_trim(
+        &self,
+        account: &EngineOsAccount,
+        now_ms: u64,
+    ) -> Result<(), EngineError> {
         for log in EngineLogKind::ALL {
             // The audit plugin limits the size of its log itself.
             if log == EngineLogKind::Audit {
@@ -129,7 +133,7 @@ impl LogFolder {
     fn keep_hours(
         &self,
         log: &File,
-        account: &EngineAccount,
+        account: &EngineOsAccount,
         now_ms: u64,
     ) -> Result<(), EngineError> {
         let before = self.hours().map_err(self.failed("read", HOURS))?;
@@ -196,7 +200,7 @@ mod tests {
     #[test]
     fn a_node_notes_where_an_hour_begins() {
         let root = tempfile::tempdir().unwrap();
-        let account = EngineAccount::resolve(None).unwrap();
+        let account = EngineOsAccount::resolve(None).unwrap();
         let path = EngineLogKind::Postgres.below(&root.path().join("db-A"));
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         let logs = LogFolder::new(root.path(), "db-A").unwrap();

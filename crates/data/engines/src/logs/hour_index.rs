@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 
-use super::open_log::{ListedLogRange, written_ms};
+use super::open_log::{RdsLogFileRange, written_ms};
 use super::trim::{cut, first};
 
 const HOUR_MS: u64 = 3_600_000;
@@ -89,7 +89,7 @@ impl LogHourIndex {
     }
 
     /// Splits a log of `size` bytes into one byte range for each hour. `written_ms` is the time of the log's last write.
-    pub(super) fn stretches(&self, size: u64, written_ms: u64) -> Vec<ListedLogRange> {
+    pub(super) fn stretches(&self, size: u64, written_ms: u64) -> Vec<RdsLogFileRange> {
         let unnoted = LogHourOffset {
             hour: written_ms / HOUR_MS,
             from: 0,
@@ -106,7 +106,7 @@ impl LogHourIndex {
         hours
             .iter()
             .zip(ends)
-            .map(|(hour, (to, written_ms))| ListedLogRange {
+            .map(|(hour, (to, written_ms))| RdsLogFileRange {
                 hour_ms: Some(hour.hour * HOUR_MS),
                 from: hour.from,
                 to,
@@ -122,7 +122,7 @@ mod tests {
 
     fn bounds(hours: &LogHourIndex, size: u64) -> Vec<(u64, u64, u64)> {
         let stretches = hours.stretches(size, 9 * HOUR_MS);
-        let bounds = |s: &ListedLogRange| (s.hour_ms.unwrap() / HOUR_MS, s.from, s.to);
+        let bounds = |s: &RdsLogFileRange| (s.hour_ms.unwrap() / HOUR_MS, s.from, s.to);
         stretches.iter().map(bounds).collect()
     }
 

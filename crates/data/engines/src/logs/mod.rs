@@ -15,8 +15,8 @@ mod open_log;
 mod portion;
 mod trim;
 
-pub use export::LogExcerpt;
+pub use export::LogExportChunk;
 pub use folder::{EngineLogKind, LogFolder};
-pub use open_log::{ListedLogRange, OpenLogFile};
+pub use open_log::{OpenLogFile, RdsLogFileRange};
 pub use portion::LogPortion;
 pub(crate) use trim::bound;

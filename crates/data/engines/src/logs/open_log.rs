@@ -11,7 +11,7 @@ use crate::error::EngineError;
 
 /// A byte range of an engine's log that the RDS API lists as a separate log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ListedLogRange {
+pub struct RdsLogFileRange {
     /// The start of the hour that this part of the log covers, in Unix milliseconds; none if the log is not split by hour.
     pub hour_ms: Option<u64>,
     /// The offset in the log at which this part begins.
@@ -27,7 +27,7 @@ pub struct ListedLogRange {
 pub struct OpenLogFile {
     file: File,
     found: Metadata,
-    stretches: Vec<ListedLogRange>,
+    stretches: Vec<RdsLogFileRange>,
 }
 
 impl OpenLogFile {
@@ -37,7 +37,7 @@ impl OpenLogFile {
         let written_ms = written_ms(&found);
         let mut stretches = match hours {
             Some(hours) => hours.stretches(size, written_ms),
-            None => vec![ListedLogRange {
+            None => vec![RdsLogFileRange {
                 hour_ms: None,
                 from: 0,
                 to: size,
@@ -61,7 +61,7 @@ impl OpenLogFile {
 
     /// The log's byte ranges that the API lists as files, oldest first. None is empty.
     #[must_use]
-    pub fn stretches(&self) -> &[ListedLogRange] {
+    pub fn stretches(&self) -> &[RdsLogFileRange] {
         &self.stretches
     }
 
@@ -77,7 +77,7 @@ impl OpenLogFile {
     /// [`EngineError::Io`].
     pub fn read(
         &self,
-        part: &ListedLogRange,
+        part: &RdsLogFileRange,
         at: u64,
         lines_max: Option<usize>,
     ) -> Result<LogPortion, EngineError> {
@@ -93,7 +93,7 @@ impl OpenLogFile {
     /// [`EngineError::Io`].
     pub fn read_last(
         &self,
-        part: &ListedLogRange,
+        part: &RdsLogFileRange,
         lines_max: usize,
     ) -> Result<LogPortion, EngineError> {
         let portion = portion::last(&self.file, part.from, part.to, lines_max);

@@ -11,10 +11,10 @@ use quorate_base::Epoch;
 use serde::{Deserialize, Serialize};
 
 use super::paths::MemberPaths;
-use crate::account::EngineAccount;
 use crate::durable_files;
 use crate::error::EngineError;
 use crate::folder::fnv1a;
+use crate::os_account::EngineOsAccount;
 
 const FORMAT: &str = "quorate-member";
 const VERSION: u32 = 1;
@@ -57,7 +57,7 @@ impl MemberMarker {
     ///
     /// # Errors
     /// [`EngineError::Io`]; the previous file is then unchanged.
-    pub fn write(&self, paths: &MemberPaths, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn write(&self, paths: &MemberPaths, account: &EngineOsAccount) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("write {}", paths.marker().display()));
         let envelope = MarkerFileEnvelope {
             format: FORMAT.to_owned(),
@@ -134,7 +134,7 @@ mod tests {
 
     #[test]
     fn a_marker_reads_what_it_wrote_and_sees_damage() {
-        let account = EngineAccount::resolve(None).unwrap();
+        let account = EngineOsAccount::resolve(None).unwrap();
         let root = tempfile::tempdir().unwrap();
         let paths = MemberPaths::new(root.path(), &account).unwrap();
         assert_eq!(MemberMarker::read(&paths).unwrap(), None);
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn version_1_stays_readable() {
-        let account = EngineAccount::resolve(None).unwrap();
+        let account = EngineOsAccount::resolve(None).unwrap();
         let root = tempfile::tempdir().unwrap();
         let paths = MemberPaths::new(root.path(), &account).unwrap();
         fs::write(paths.marker(), VERSION_1).unwrap();

@@ -8,5 +8,5 @@ mod replacement_copy;
 mod upgraded_copy;
 
 pub use marker::{MemberMarker, MemberRole};
-pub use observations::{FlushedPositionFile, MaintenanceRequest, ReceivedTransaction};
-pub use paths::{DataState, MemberPaths};
+pub use observations::{DataRepairRequest, FlushedPositionFile, LastRelayLogTransaction};
+pub use paths::{DataFolderState, MemberPaths};

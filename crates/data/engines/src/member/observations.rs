@@ -18,17 +18,17 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use super::paths::MemberPaths;
-use crate::account::EngineAccount;
 use crate::durable_files;
 use crate::error::EngineError;
 use crate::folder::fnv1a;
+use crate::os_account::EngineOsAccount;
 
 const FORMAT: &str = "quorate-flushed 1";
 const RECEIVED_FORMAT: &str = "quorate-received 1";
 
 /// Something that is to be done to a member's data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MaintenanceRequest {
+pub enum DataRepairRequest {
     /// Verify its checksums now.
     Scrub,
     /// Replace it with a fresh copy.
@@ -52,7 +52,7 @@ impl FlushedPositionFile {
     ///
     /// # Errors
     /// Any file system error.
-    pub fn write_received(&self, received: ReceivedTransaction) -> io::Result<()> {
+    pub fn write_received(&self, received: LastRelayLogTransaction) -> io::Result<()> {
         self.overwrite(&received.line())
     }
 
@@ -64,14 +64,14 @@ impl FlushedPositionFile {
 
 /// The last transaction that a follower has in its relay log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReceivedTransaction {
+pub struct LastRelayLogTransaction {
     /// The server id of its source.
     pub source: u32,
     /// Its number there.
     pub number: u64,
 }
 
-impl ReceivedTransaction {
+impl LastRelayLogTransaction {
     fn line(self) -> String {
         let numbers = format!("{:010} {:020}", self.source, self.number);
         format!(
@@ -116,10 +116,10 @@ impl MemberPaths {
         self.root().join("scrub.json")
     }
 
-    fn request(&self, request: MaintenanceRequest) -> PathBuf {
+    fn request(&self, request: DataRepairRequest) -> PathBuf {
         self.root().join(match request {
-            MaintenanceRequest::Scrub => "scrub-wanted",
-            MaintenanceRequest::Rebuild => "rebuild-wanted",
+            DataRepairRequest::Scrub => "scrub-wanted",
+            DataRepairRequest::Rebuild => "rebuild-wanted",
         })
     }
 
@@ -141,10 +141,10 @@ impl MemberPaths {
 
     /// A transaction that the relay log is known to have reached. A file that is missing or damaged proves nothing.
     #[must_use]
-    pub fn received_transaction(&self) -> Option<ReceivedTransaction> {
+    pub fn received_transaction(&self) -> Option<LastRelayLogTransaction> {
         let text = fs::read_to_string(self.received()).ok()?;
         let mut numbers = text.split(' ').skip(2);
-        let received = ReceivedTransaction {
+        let received = LastRelayLogTransaction {
             source: numbers.next()?.parse().ok()?,
             number: numbers.next()?.parse().ok()?,
         };
@@ -176,7 +176,7 @@ impl MemberPaths {
         self.forget_flushed()?;
         durable_files::remove(&self.last_scrub())
             .map_err(EngineError::io("forget the last scrub"))?;
-        self.withdraw(MaintenanceRequest::Rebuild)
+        self.withdraw(DataRepairRequest::Rebuild)
     }
 
     /// Records a request.
@@ -185,15 +185,15 @@ impl MemberPaths {
     /// [`EngineError::Io`].
     pub fn ask_for(
         &self,
-        request: MaintenanceRequest,
-        account: &EngineAccount,
+        request: DataRepairRequest,
+        account: &EngineOsAccount,
     ) -> Result<(), EngineError> {
         account.write_private(&self.request(request), "")
     }
 
     /// Whether a request is pending.
     #[must_use]
-    pub fn is_asked_for(&self, request: MaintenanceRequest) -> bool {
+    pub fn is_asked_for(&self, request: DataRepairRequest) -> bool {
         self.request(request).exists()
     }
 
@@ -201,7 +201,7 @@ impl MemberPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn withdraw(&self, request: MaintenanceRequest) -> Result<(), EngineError> {
+    pub fn withdraw(&self, request: DataRepairRequest) -> Result<(), EngineError> {
         durable_files::remove(&self.request(request)).map_err(EngineError::io("remove a request"))
     }
 }
@@ -213,7 +213,8 @@ mod tests {
     #[test]
     fn a_position_counts_only_while_its_file_is_intact_and_not_forgotten() {
         let root = tempfile::tempdir().unwrap();
-        let paths = MemberPaths::new(root.path(), &EngineAccount::resolve(None).unwrap()).unwrap();
+        let paths =
+            MemberPaths::new(root.path(), &EngineOsAccount::resolve(None).unwrap()).unwrap();
         let file = paths.open_flushed().unwrap();
         assert_eq!(paths.flushed_position(), None);
         file.write(1_234).unwrap();

@@ -8,7 +8,7 @@
 //!   ROOT/data.copying/    a base backup that has not finished
 //!   ROOT/data.rewinding   there while a rewind is under way
 //!   ROOT/fresh/           a copy that grows beside the present one (see `fresh`)
-//!   ROOT/upgrade/         a copy that is brought to another major version (see `upgraded`)
+//!   ROOT/upgrade/         a copy that is brought to another major version (see `upgraded_copy`)
 //!   ROOT/tls/             server and client certificates
 //!   ROOT/log/postgres.log, and where its hours begin (see `logs`)
 //! ```
@@ -21,12 +21,12 @@ use std::path::{Path, PathBuf};
 
 use quorate_disposal::DisposalReason;
 
-use crate::account::EngineAccount;
 use crate::disk_usage::bytes_below;
 use crate::durable_files;
 use crate::error::EngineError;
-use crate::folder::{EngineFolder, TlsFiles, TlsPem};
+use crate::folder::{EngineFolder, TlsFiles, TlsPemBundle};
 use crate::logs::EngineLogKind;
+use crate::os_account::EngineOsAccount;
 use crate::stray_processes;
 
 /// The longest name that PostgreSQL puts in its socket's folder.
@@ -34,7 +34,7 @@ const SOCKET_NAME: &str = ".s.PGSQL.65535";
 
 /// The state of a database server's data folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DataState {
+pub enum DataFolderState {
     /// There is no data folder. Create one with `initdb` or a base backup.
     Missing,
     /// The data folder is complete, so a server can start on it.
@@ -54,7 +54,7 @@ impl MemberPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be too long.
-    pub fn new(root: &Path, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
+    pub fn new(root: &Path, account: &EngineOsAccount) -> Result<MemberPaths, EngineError> {
         let folder = EngineFolder::new(root, account, SOCKET_NAME)?;
         Ok(MemberPaths { folder })
     }
@@ -178,12 +178,12 @@ impl MemberPaths {
     ///
     /// # Errors
     /// [`EngineError::Unreachable`] names the ancestor folder that the account cannot enter; [`EngineError::Io`].
-    pub fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn prepare(&self, account: &EngineOsAccount) -> Result<(), EngineError> {
         self.folder.prepare(account)
     }
 
     /// Prepares for a server's start: kills leftover processes, and removes stale PID and signal files.
-    pub async fn clear(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub async fn clear(&self, account: &EngineOsAccount) -> Result<(), EngineError> {
         self.folder.prepare_socket(account)?;
         // Remove stale PID and signal files. A recorded PID may have been reused by an unrelated process.
         let stale = ["postmaster.pid", "promote"].map(|name| self.data().join(name));
@@ -196,8 +196,8 @@ impl MemberPaths {
     /// [`EngineError::Io`].
     pub fn write_server_tls(
         &self,
-        account: &EngineAccount,
-        pem: &TlsPem,
+        account: &EngineOsAccount,
+        pem: &TlsPemBundle,
     ) -> Result<(), EngineError> {
         self.server_tls().write(account, pem)
     }
@@ -208,21 +208,21 @@ impl MemberPaths {
     /// [`EngineError::Io`].
     pub fn write_client_tls(
         &self,
-        account: &EngineAccount,
-        pem: &TlsPem,
+        account: &EngineOsAccount,
+        pem: &TlsPemBundle,
     ) -> Result<(), EngineError> {
         self.client_tls().write(account, pem)
     }
 
     /// The state of the data folder.
     #[must_use]
-    pub fn data_state(&self) -> DataState {
+    pub fn data_state(&self) -> DataFolderState {
         if !self.data().join("PG_VERSION").is_file() {
-            DataState::Missing
+            DataFolderState::Missing
         } else if self.rewinding().exists() {
-            DataState::HalfRewound
+            DataFolderState::HalfRewound
         } else {
-            DataState::Whole
+            DataFolderState::Whole
         }
     }
 
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn a_deep_member_still_has_a_short_socket() {
-        let account = EngineAccount::resolve(None).unwrap();
+        let account = EngineOsAccount::resolve(None).unwrap();
         let deep = Path::new("/").join("d".repeat(200)).join("e".repeat(200));
         let paths = MemberPaths::new(&deep, &account).unwrap();
         assert!(
@@ -273,16 +273,16 @@ mod tests {
 
     #[test]
     fn a_rewind_that_was_cut_short_is_seen() {
-        let account = EngineAccount::resolve(None).unwrap();
+        let account = EngineOsAccount::resolve(None).unwrap();
         let root = tempfile::tempdir().unwrap();
         let paths = MemberPaths::new(root.path(), &account).unwrap();
-        assert_eq!(paths.data_state(), DataState::Missing);
+        assert_eq!(paths.data_state(), DataFolderState::Missing);
         fs::create_dir(paths.data()).unwrap();
         fs::write(paths.data().join("PG_VERSION"), "15\n").unwrap();
-        assert_eq!(paths.data_state(), DataState::Whole);
+        assert_eq!(paths.data_state(), DataFolderState::Whole);
         fs::write(paths.rewinding(), "").unwrap();
-        assert_eq!(paths.data_state(), DataState::HalfRewound);
+        assert_eq!(paths.data_state(), DataFolderState::HalfRewound);
         paths.remove_data(&DisposalReason::UserAsked).unwrap();
-        assert_eq!(paths.data_state(), DataState::Missing);
+        assert_eq!(paths.data_state(), DataFolderState::Missing);
     }
 }

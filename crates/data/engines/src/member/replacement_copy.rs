@@ -13,22 +13,22 @@ use std::fs;
 use quorate_disposal::DisposalReason;
 
 use super::marker::MemberMarker;
-use super::paths::{DataState, MemberPaths};
-use crate::account::EngineAccount;
+use super::paths::{DataFolderState, MemberPaths};
 use crate::data_tarball::bytes_below;
 use crate::durable_files;
 use crate::error::EngineError;
+use crate::os_account::EngineOsAccount;
 
 impl MemberPaths {
     /// Creates an empty folder for a replacement copy of the data. A server may run on the current copy.
     ///
     /// # Errors
     /// [`EngineError::NoSpaceBeside`] where the file system has no space for another copy of this size; [`EngineError::Io`].
-    pub fn prepare_fresh(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
+    pub fn prepare_fresh(&self, account: &EngineOsAccount) -> Result<MemberPaths, EngineError> {
         self.discard_fresh()?;
         let failed = || EngineError::io(format!("remove {}", self.copying().display()));
         durable_files::remove_tree(&self.copying()).map_err(failed())?;
-        if self.data_state() != DataState::Missing {
+        if self.data_state() != DataFolderState::Missing {
             self.require_space()?;
         }
         let fresh = MemberPaths::new(&self.fresh(), account)?;
@@ -61,7 +61,7 @@ impl MemberPaths {
     pub fn take_fresh(
         &self,
         old: &DisposalReason,
-        account: &EngineAccount,
+        account: &EngineOsAccount,
     ) -> Result<bool, EngineError> {
         let fresh = MemberPaths::new(&self.fresh(), account)?;
         let Some(marker) = MemberMarker::read(&fresh)? else {
@@ -87,7 +87,7 @@ impl MemberPaths {
     ///
     /// # Errors
     /// As [`MemberPaths::prepare_fresh`].
-    pub fn prepare_image(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
+    pub fn prepare_image(&self, account: &EngineOsAccount) -> Result<MemberPaths, EngineError> {
         self.discard_image()?;
         self.require_space()?;
         self.prepare_streamed_image(account)
@@ -99,7 +99,7 @@ impl MemberPaths {
     /// [`EngineError::Io`].
     pub fn prepare_streamed_image(
         &self,
-        account: &EngineAccount,
+        account: &EngineOsAccount,
     ) -> Result<MemberPaths, EngineError> {
         self.discard_image()?;
         let image = MemberPaths::new(&self.image(), account)?;
@@ -183,8 +183,8 @@ mod tests {
     }
 
     /// Creates a database server's folder with old data, and a replacement copy beside it.
-    fn member(root: &Path) -> (EngineAccount, MemberPaths, MemberPaths) {
-        let account = EngineAccount::resolve(None).unwrap();
+    fn member(root: &Path) -> (EngineOsAccount, MemberPaths, MemberPaths) {
+        let account = EngineOsAccount::resolve(None).unwrap();
         let paths = MemberPaths::new(root, &account).unwrap();
         fill(&paths.data(), "old");
         marker(1).write(&paths, &account).unwrap();
@@ -240,7 +240,7 @@ mod tests {
                     .unwrap()
             );
             assert_eq!(content(&paths), "new");
-            assert_eq!(paths.data_state(), DataState::Whole);
+            assert_eq!(paths.data_state(), DataFolderState::Whole);
             assert_eq!(MemberMarker::read(&paths).unwrap(), Some(marker(2)));
         }
     }
@@ -251,7 +251,7 @@ mod tests {
         let (account, paths, fresh) = member(root.path());
         marker(2).write(&fresh, &account).unwrap();
         let again = paths.prepare_fresh(&account).unwrap();
-        assert_eq!(again.data_state(), DataState::Missing);
+        assert_eq!(again.data_state(), DataFolderState::Missing);
         assert!(
             !paths
                 .take_fresh(&DisposalReason::Scratch, &account)

@@ -14,16 +14,16 @@ use quorate_disposal::DisposalReason;
 
 use super::marker::MemberMarker;
 use super::paths::MemberPaths;
-use crate::account::EngineAccount;
 use crate::durable_files;
 use crate::error::EngineError;
+use crate::os_account::EngineOsAccount;
 
 impl MemberPaths {
     /// Creates an empty folder for the upgraded copy. A server may run on the current data.
     ///
     /// # Errors
     /// [`EngineError::NoSpaceBeside`] where the file system has no space for another copy of this size; [`EngineError::Io`].
-    pub fn prepare_upgrade(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
+    pub fn prepare_upgrade(&self, account: &EngineOsAccount) -> Result<MemberPaths, EngineError> {
         self.discard_upgrade()?;
         self.require_space()?;
         let place = MemberPaths::new(&self.upgrade(), account)?;
@@ -60,7 +60,7 @@ impl MemberPaths {
         &self,
         incarnation: &str,
         old: &DisposalReason,
-        account: &EngineAccount,
+        account: &EngineOsAccount,
     ) -> Result<bool, EngineError> {
         let place = MemberPaths::new(&self.upgrade(), account)?;
         let marker = MemberMarker::read(&place)?;
@@ -85,7 +85,7 @@ mod tests {
     #[test]
     fn the_copy_is_taken_that_the_catalog_names() {
         let root = tempfile::tempdir().unwrap();
-        let account = EngineAccount::resolve(None).unwrap();
+        let account = EngineOsAccount::resolve(None).unwrap();
         let paths = MemberPaths::new(root.path(), &account).unwrap();
         let fill = |paths: &MemberPaths, version: &str| {
             fs::create_dir_all(paths.data()).unwrap();

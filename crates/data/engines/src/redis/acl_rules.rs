@@ -54,13 +54,13 @@ pub const JSON_COMMANDS: &[&str] = &[
 
 /// The ACL commands and categories that one server version knows.
 #[derive(Clone, Copy)]
-pub(super) struct AclVocabulary<'a> {
+pub(super) struct SupportedAclCommands<'a> {
     pub(super) install: &'a RedisInstall,
     /// Whether the server was started with a JSON module. A module installed after its start does not count.
     pub(super) has_json: bool,
 }
 
-impl AclVocabulary<'_> {
+impl SupportedAclCommands<'_> {
     fn is_at_least(self, version: [u32; 2]) -> bool {
         numbers(&self.install.version).as_slice() >= version.as_slice()
     }
@@ -83,7 +83,11 @@ impl AclVocabulary<'_> {
 
 /// Translates an access string into ACL rules that this server accepts, without passwords. Appends `restricted` to the user's
 /// rules and to each selector.
-pub(super) fn rules_for(server: AclVocabulary<'_>, access: &str, restricted: &str) -> String {
+pub(super) fn rules_for(
+    server: SupportedAclCommands<'_>,
+    access: &str,
+    restricted: &str,
+) -> String {
     let mut user = AclRuleSet::default();
     let mut selector = None::<AclRuleSet>;
     for mut word in access.split_whitespace() {
@@ -123,7 +127,7 @@ struct AclRuleSet {
 impl AclRuleSet {
     /// Adds an ACL rule, unless it concerns passwords or the server would refuse it, such as a pattern after one that matches
     /// everything.
-    fn add(&mut self, server: AclVocabulary<'_>, rule: &str) {
+    fn add(&mut self, server: SupportedAclCommands<'_>, rule: &str) {
         match rule.to_lowercase().as_str() {
             "" | "nopass" | "resetpass" | "reset" => return,
             secret if secret.starts_with(['>', '<', '#', '!']) => return,

@@ -8,7 +8,7 @@ use std::fmt::Write;
 
 use sha2::{Digest, Sha256};
 
-use super::acl_rules::{AclVocabulary, rules_for};
+use super::acl_rules::{SupportedAclCommands, rules_for};
 use super::{AGENT_ACCOUNT, REPLICA_ACCOUNT, SENTINEL_ACCOUNT};
 use crate::cache_installs::{RedisFlavour, RedisInstall, numbers};
 
@@ -69,7 +69,7 @@ impl RedisAclUsers {
     /// Renders the ACL file for this server version. `has_json`: the server runs with a JSON module.
     #[must_use]
     pub(crate) fn file(&self, install: &RedisInstall, has_json: bool) -> String {
-        let server = AclVocabulary { install, has_json };
+        let server = SupportedAclCommands { install, has_json };
         let digest = digest_of(&self.inner_password);
         let mut restricted = restricted(install);
         restricted.extend(self.blocked.iter().map(|command| format!(" -{command}")));
@@ -143,8 +143,8 @@ mod tests {
         accounts.file(&install(RedisFlavour::Redis, "7.0.15"), false)
     }
 
-    fn bare(install: &RedisInstall) -> AclVocabulary<'_> {
-        AclVocabulary {
+    fn bare(install: &RedisInstall) -> SupportedAclCommands<'_> {
+        SupportedAclCommands {
             install,
             has_json: false,
         }
@@ -155,7 +155,7 @@ mod tests {
         let rules = |version, has_json| {
             let install = &install(RedisFlavour::Redis, version);
             rules_for(
-                AclVocabulary { install, has_json },
+                SupportedAclCommands { install, has_json },
                 "-@JSON +json.get",
                 "-x",
             )

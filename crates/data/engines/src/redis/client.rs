@@ -31,11 +31,11 @@ pub struct RedisClient {
 
 enum RedisConnector {
     Plain(Box<Client>),
-    Tls(Box<TlsSettings>),
+    Tls(Box<RedisClientTlsSettings>),
 }
 
 /// Connection settings for a TLS-only server, verified against the region's CA.
-struct TlsSettings {
+struct RedisClientTlsSettings {
     at: SocketAddr,
     login: RedisConnectionInfo,
     connector: TlsConnector,
@@ -71,7 +71,7 @@ impl RedisClient {
             let address = ConnectionAddr::Tcp(at.ip().to_string(), at.port());
             return RedisClient::plain(address, account, password);
         };
-        let tls = TlsSettings {
+        let tls = RedisClientTlsSettings {
             at,
             login: login(account, password),
             connector: connector(ca_pem).map_err(|e| EngineError::Unexpected {
@@ -231,18 +231,18 @@ impl RedisClient {
     }
 
     /// Checks that the server responds and has loaded its data. The error says why it is not ready.
-    pub(crate) async fn is_ready(&self) -> Result<(), NotReadyReason> {
+    pub(crate) async fn is_ready(&self) -> Result<(), RedisNotReadyReason> {
         match self.try_ask::<String>(&command(&["PING"])).await {
             Ok(_) => Ok(()),
             Err(e) if e.kind() == ErrorKind::Server(ServerErrorKind::BusyLoading) => {
-                Err(NotReadyReason::Loading)
+                Err(RedisNotReadyReason::Loading)
             }
             // A replica that refuses to serve stale data still counts as ready.
             Err(e) if e.kind() == ErrorKind::Server(ServerErrorKind::MasterDown) => Ok(()),
             Err(e) if e.kind() == ErrorKind::AuthenticationFailed => {
-                Err(NotReadyReason::Refused(e))
+                Err(RedisNotReadyReason::Refused(e))
             }
-            Err(e) => Err(NotReadyReason::Silent(e)),
+            Err(e) => Err(RedisNotReadyReason::Silent(e)),
         }
     }
 
@@ -366,7 +366,7 @@ impl RedisClient {
     }
 }
 
-impl TlsSettings {
+impl RedisClientTlsSettings {
     async fn connect(
         &self,
         config: AsyncConnectionConfig,
@@ -407,7 +407,7 @@ fn late() -> RedisError {
 
 /// Why a server is not ready.
 #[derive(Debug)]
-pub(crate) enum NotReadyReason {
+pub(crate) enum RedisNotReadyReason {
     /// The server is still loading its data.
     Loading,
     /// The server rejects the account or its password.

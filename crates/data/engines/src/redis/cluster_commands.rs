@@ -7,7 +7,7 @@ use redis::Cmd;
 
 use super::AGENT_ACCOUNT;
 use super::client::RedisClient;
-use super::cluster::{ClusterNode, ClusterNodeId};
+use super::cluster_nodes::{RedisClusterNode, RedisClusterNodeId};
 use crate::error::EngineError;
 
 /// Timeout for migrating keys. The server blocks other clients meanwhile.
@@ -29,11 +29,11 @@ pub enum ReplicaPromotionMode {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SetSlotState<'a> {
     /// The slot is being imported from this node.
-    Importing(&'a ClusterNodeId),
+    Importing(&'a RedisClusterNodeId),
     /// The slot is migrating to this node.
-    Migrating(&'a ClusterNodeId),
+    Migrating(&'a RedisClusterNodeId),
     /// The hash slot is assigned to the Redis Cluster node with this id.
-    Node(&'a ClusterNodeId),
+    Node(&'a RedisClusterNodeId),
     /// The slot is neither importing nor migrating.
     Stable,
 }
@@ -57,8 +57,8 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`]; [`EngineError::Unexpected`] when the answer cannot be read.
-    pub async fn cluster_nodes(&self) -> Result<Vec<ClusterNode>, EngineError> {
-        ClusterNode::parse_all(&self.ask::<String>(&["CLUSTER", "NODES"]).await?)
+    pub async fn cluster_nodes(&self) -> Result<Vec<RedisClusterNode>, EngineError> {
+        RedisClusterNode::parse_all(&self.ask::<String>(&["CLUSTER", "NODES"]).await?)
     }
 
     /// The highest Redis cluster epoch that this server has seen.
@@ -109,7 +109,7 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`].
-    pub async fn forget(&self, node: &ClusterNodeId) -> Result<(), EngineError> {
+    pub async fn forget(&self, node: &RedisClusterNodeId) -> Result<(), EngineError> {
         self.ask(&["CLUSTER", "FORGET", node.as_str()]).await
     }
 
@@ -139,7 +139,7 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`]: a primary cannot become a replica while it has slots or keys.
-    pub async fn follow(&self, primary: &ClusterNodeId) -> Result<(), EngineError> {
+    pub async fn follow(&self, primary: &RedisClusterNodeId) -> Result<(), EngineError> {
         self.ask(&["CLUSTER", "REPLICATE", primary.as_str()]).await
     }
 

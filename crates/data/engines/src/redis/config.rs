@@ -17,7 +17,7 @@ pub(crate) const HIDDEN_CONFIG: &str = "QUORATE-CONFIG";
 
 /// Whether a server talks TLS, to clients and for replication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RedisTls {
+pub enum RedisTlsMode {
     /// No TLS.
     Off,
     /// TLS is required.
@@ -40,7 +40,7 @@ pub struct RedisConfig {
     /// The address on which the server listens.
     pub listen: SocketAddr,
     /// Whether the Redis server uses TLS (encryption in transit).
-    pub tls: RedisTls,
+    pub tls: RedisTlsMode,
     /// The primary to replicate from; none for a primary, and in a cluster.
     pub primary: Option<SocketAddr>,
     /// The cluster mode settings; none if cluster mode is off. Needs version 7.0.
@@ -52,12 +52,12 @@ pub struct RedisConfig {
     /// Redis settings from the parameter group and the node type, as name and value. A name may repeat.
     pub parameters: Vec<(String, String)>,
     /// Optional features: a proxy in front, an append-only file, a module.
-    pub extras: RedisFeatures,
+    pub extras: RedisOptionalFeatures,
 }
 
 /// A Redis server's optional features: a proxy in front, an append-only file, a module.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RedisFeatures {
+pub struct RedisOptionalFeatures {
     /// Whether our proxy (the front) listens on the server's port. The server itself then has only its Unix socket.
     pub is_fronted: bool,
     /// When the server fsyncs its append-only file; none if it keeps no such file.
@@ -98,8 +98,8 @@ impl RedisConfig {
         let port = self.listen.port().to_string();
         let own_port = if self.extras.is_fronted { "0" } else { &port };
         match self.tls {
-            RedisTls::Off => line("port", &[own_port])?,
-            RedisTls::Only => {
+            RedisTlsMode::Off => line("port", &[own_port])?,
+            RedisTlsMode::Only => {
                 line("port", &["0"])?;
                 line("tls-port", &[own_port])?;
                 tls_lines(&paths.tls(), &mut line)?;
@@ -188,8 +188,8 @@ impl RedisConfig {
         // the Unix socket.
         line("cluster-announce-port", &[&port])?;
         match self.tls {
-            RedisTls::Off => Ok(()),
-            RedisTls::Only => cluster_tls_lines(&paths.client_tls(), &port, line),
+            RedisTlsMode::Off => Ok(()),
+            RedisTlsMode::Only => cluster_tls_lines(&paths.client_tls(), &port, line),
         }
     }
 }
@@ -245,20 +245,20 @@ pub(crate) fn quoted(name: &str, word: &str) -> Result<String, EngineError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::account::EngineAccount;
+    use crate::os_account::EngineOsAccount;
 
     fn render(change: impl FnOnce(&mut RedisConfig)) -> Result<String, EngineError> {
-        let account = EngineAccount::resolve(None).unwrap();
+        let account = EngineOsAccount::resolve(None).unwrap();
         let paths = RedisPaths::new(std::path::Path::new("/var/lib/q/m"), &account).unwrap();
         let mut config = RedisConfig {
             listen: "127.0.1.1:20001".parse().unwrap(),
-            tls: RedisTls::Off,
+            tls: RedisTlsMode::Off,
             primary: None,
             cluster: None,
             hides_config: false,
             inner_password: String::from("inner"),
             parameters: Vec::new(),
-            extras: RedisFeatures::default(),
+            extras: RedisOptionalFeatures::default(),
         };
         change(&mut config);
         config.render(&paths)
@@ -266,7 +266,7 @@ mod tests {
 
     #[test]
     fn a_server_with_transit_encryption_listens_with_tls_alone() {
-        let file = render(|c| c.tls = RedisTls::Only).unwrap();
+        let file = render(|c| c.tls = RedisTlsMode::Only).unwrap();
         assert!(
             file.contains("\nport \"0\"\ntls-port \"20001\"\n"),
             "{file}"
@@ -300,7 +300,7 @@ mod tests {
         assert!(file.contains("\ncluster-port \"10001\"\n") && !file.contains("replicaof"));
         let file = render(|c| {
             c.cluster = Some(RedisClusterSettings { bus_port });
-            c.tls = RedisTls::Only;
+            c.tls = RedisTlsMode::Only;
         })
         .unwrap();
         assert!(file.contains("\ntls-cluster \"yes\"\ntls-client-cert-file \""));

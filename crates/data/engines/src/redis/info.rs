@@ -11,7 +11,7 @@ pub struct RedisServerInfo {
     /// Whether the server is still loading its data.
     pub loading: bool,
     /// The server's primary and the state of its replication link; none unless it is a replica.
-    pub replica: Option<ReplicaInfo>,
+    pub replica: Option<ReplicaLinkStatus>,
     /// Bytes of the replication stream written, or applied.
     pub offset: u64,
     /// Bytes of memory in use.
@@ -53,7 +53,7 @@ impl ConnectedReplica {
 
 /// A replica's side of replication.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicaInfo {
+pub struct ReplicaLinkStatus {
     /// The replica's primary.
     pub primary: Option<SocketAddr>,
     /// Whether the replication link to the primary is up.
@@ -85,7 +85,7 @@ impl RedisServerInfo {
                 fields.get("master_port")?.parse().ok()?,
             ))
         };
-        let replica = is("role", "slave").then(|| ReplicaInfo {
+        let replica = is("role", "slave").then(|| ReplicaLinkStatus {
             primary: primary(),
             linked: is("master_link_status", "up"),
             copying: is("master_sync_in_progress", "1"),

@@ -7,7 +7,7 @@ use crate::error::EngineError;
 
 /// A server's memory, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MemoryUse {
+pub struct RedisMemoryUsage {
     /// The memory of its keys.
     pub data: u64,
     /// All its memory, except for the messages that wait for other members of its cluster.
@@ -21,7 +21,7 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`].
-    pub async fn memory(&self) -> Result<MemoryUse, EngineError> {
+    pub async fn memory(&self) -> Result<RedisMemoryUsage, EngineError> {
         let text: String = self.ask(&["INFO", "memory"]).await?;
         let number = |name: &str| -> u64 {
             let value = text
@@ -37,7 +37,7 @@ impl RedisClient {
             "mem_total_replication_buffers",
             "mem_clients_normal",
         ];
-        Ok(MemoryUse {
+        Ok(RedisMemoryUsage {
             data: used.saturating_sub(overhead.map(number).iter().sum()),
             used,
             limit: number("maxmemory"),

@@ -8,8 +8,8 @@
 mod acl_rules;
 mod acl_users;
 mod client;
-mod cluster;
 mod cluster_commands;
+mod cluster_nodes;
 mod config;
 mod info;
 mod memory;
@@ -21,12 +21,14 @@ mod server;
 pub use acl_rules::JSON_COMMANDS;
 pub use acl_users::{ClientAclUser, RedisAclUsers};
 pub use client::RedisClient;
-pub use cluster::{ClusterNode, ClusterNodeId, SLOTS};
 pub use cluster_commands::{ReplicaPromotionMode, SetSlotState};
-pub use config::{AofSyncPolicy, RedisClusterSettings, RedisConfig, RedisFeatures, RedisTls};
-pub use info::{ConnectedReplica, RedisServerInfo, ReplicaInfo};
-pub use memory::MemoryUse;
-pub use nodes_file::ClusterPrimaryState;
+pub use cluster_nodes::{RedisClusterNode, RedisClusterNodeId, SLOTS};
+pub use config::{
+    AofSyncPolicy, RedisClusterSettings, RedisConfig, RedisOptionalFeatures, RedisTlsMode,
+};
+pub use info::{ConnectedReplica, RedisServerInfo, ReplicaLinkStatus};
+pub use memory::RedisMemoryUsage;
+pub use nodes_file::NodesConfPrimaryState;
 pub use paths::RedisPaths;
 pub use server::{RedisEnvironment, RedisServer, RunningRedis};
 

@@ -7,11 +7,11 @@
 
 use std::net::SocketAddr;
 
-use crate::redis::ClusterNode;
+use crate::redis::RedisClusterNode;
 
 /// The state of a Redis cluster server whose `nodes.conf` makes it start as a primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ClusterPrimaryState {
+pub struct NodesConfPrimaryState {
     /// The server's config epoch.
     pub epoch: u64,
     /// Whether the server owns slots. A primary without any may really be a replica whose `nodes.conf` update was lost in a power
@@ -20,10 +20,10 @@ pub struct ClusterPrimaryState {
 }
 
 /// Whether a server with this `nodes.conf` comes up as a primary.
-pub(crate) fn starts_as_primary(file: &str) -> Option<ClusterPrimaryState> {
-    let mut nodes = file.lines().filter_map(ClusterNode::parse);
+pub(crate) fn starts_as_primary(file: &str) -> Option<NodesConfPrimaryState> {
+    let mut nodes = file.lines().filter_map(RedisClusterNode::parse);
     let own = nodes.find(|node| node.myself && node.leads)?;
-    Some(ClusterPrimaryState {
+    Some(NodesConfPrimaryState {
         epoch: own.config_epoch,
         has_slots: !own.slots.is_empty(),
     })
@@ -33,8 +33,8 @@ pub(crate) fn starts_as_primary(file: &str) -> Option<ClusterPrimaryState> {
 /// file does not list `primary`.
 pub(crate) fn with_successor(file: &str, primary: SocketAddr, epoch: u64) -> Option<String> {
     let is_successor =
-        |line: &&str| ClusterNode::parse(line).is_some_and(|n| n.address == Some(primary));
-    let is_own = |line: &&str| ClusterNode::parse(line).is_some_and(|n| n.myself);
+        |line: &&str| RedisClusterNode::parse(line).is_some_and(|n| n.address == Some(primary));
+    let is_own = |line: &&str| RedisClusterNode::parse(line).is_some_and(|n| n.myself);
     let own = file.lines().find(is_own)?;
     let successor = file.lines().find(is_successor).filter(|s| !is_own(s))?;
     let id = successor.split(' ').next()?;
@@ -100,7 +100,7 @@ mod tests {
         let lead = |own| starts_as_primary(&file(own, "slave - 0 0 4 connected"));
         let with = |has_slots| {
             let epoch = 4;
-            Some(ClusterPrimaryState { epoch, has_slots })
+            Some(NodesConfPrimaryState { epoch, has_slots })
         };
         assert_eq!(lead("master - 0 0 4 connected 0-5460"), with(true));
         assert_eq!(lead("master - 0 0 4 connected"), with(false));

@@ -17,11 +17,11 @@ use std::path::{Path, PathBuf};
 
 use quorate_disposal::DisposalReason;
 
-use crate::account::EngineAccount;
 use crate::durable_files;
 use crate::error::EngineError;
-use crate::folder::{EngineFolder, TlsFiles, TlsPem};
-use crate::redis::nodes_file::{self, ClusterPrimaryState};
+use crate::folder::{EngineFolder, TlsFiles, TlsPemBundle};
+use crate::os_account::EngineOsAccount;
+use crate::redis::nodes_file::{self, NodesConfPrimaryState};
 use crate::stray_processes;
 
 const SAVE_FILE: &str = "dump.rdb";
@@ -39,7 +39,7 @@ impl RedisPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be too long.
-    pub fn new(root: &Path, account: &EngineAccount) -> Result<RedisPaths, EngineError> {
+    pub fn new(root: &Path, account: &EngineOsAccount) -> Result<RedisPaths, EngineError> {
         let folder = EngineFolder::new(root, account, SOCKET_NAME)?;
         Ok(RedisPaths { folder })
     }
@@ -83,7 +83,7 @@ impl RedisPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn cluster_primary_state(&self) -> Result<Option<ClusterPrimaryState>, EngineError> {
+    pub fn cluster_primary_state(&self) -> Result<Option<NodesConfPrimaryState>, EngineError> {
         Ok(nodes_file::starts_as_primary(&self.read_nodes()?))
     }
 
@@ -96,7 +96,7 @@ impl RedisPaths {
         &self,
         successor: SocketAddr,
         epoch: u64,
-        account: &EngineAccount,
+        account: &EngineOsAccount,
     ) -> Result<bool, EngineError> {
         match nodes_file::with_successor(&self.read_nodes()?, successor, epoch) {
             Some(file) => account.write_private(&self.nodes(), &file).map(|()| true),
@@ -157,7 +157,7 @@ impl RedisPaths {
     ///
     /// # Errors
     /// [`EngineError::Unreachable`], [`EngineError::Io`].
-    pub fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn prepare(&self, account: &EngineOsAccount) -> Result<(), EngineError> {
         self.folder.prepare(account)?;
         account.make_private_dir(&self.data())
     }
@@ -166,7 +166,11 @@ impl RedisPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn write_tls(&self, account: &EngineAccount, pem: &TlsPem) -> Result<(), EngineError> {
+    pub fn write_tls(
+        &self,
+        account: &EngineOsAccount,
+        pem: &TlsPemBundle,
+    ) -> Result<(), EngineError> {
         self.tls().write(account, pem)
     }
 
@@ -176,8 +180,8 @@ impl RedisPaths {
     /// [`EngineError::Io`].
     pub fn write_client_tls(
         &self,
-        account: &EngineAccount,
-        pem: &TlsPem,
+        account: &EngineOsAccount,
+        pem: &TlsPemBundle,
     ) -> Result<(), EngineError> {
         self.client_tls().write(account, pem)
     }
@@ -253,7 +257,11 @@ impl RedisPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn copy_data_from(&self, other: &Path, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn copy_data_from(
+        &self,
+        other: &Path,
+        account: &EngineOsAccount,
+    ) -> Result<(), EngineError> {
         let copy = || {
             data_files_in(other)?.iter().try_for_each(|file| {
                 let to = self.data().join(file);

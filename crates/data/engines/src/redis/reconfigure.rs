@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::config::{RedisTls, cluster_tls_lines, tls_lines};
+use super::config::{RedisTlsMode, cluster_tls_lines, tls_lines};
 use super::server::RunningRedis;
 use crate::durable_files;
 use crate::error::EngineError;
@@ -26,10 +26,10 @@ impl RunningRedis {
     /// [`EngineError::Redis`].
     pub async fn connect_with(
         &self,
-        tls: RedisTls,
+        tls: RedisTlsMode,
         cluster_port: Option<u16>,
     ) -> Result<(), EngineError> {
-        if tls == RedisTls::Off {
+        if tls == RedisTlsMode::Off {
             let off = ["tls-replication", "no", "tls-cluster", "no"];
             return self.set_configs(&off).await;
         }

@@ -6,16 +6,16 @@ use quorate_base::Backoff;
 
 use super::AGENT_ACCOUNT;
 use super::acl_users::RedisAclUsers;
-use super::client::{NotReadyReason, RedisClient};
+use super::client::{RedisClient, RedisNotReadyReason};
 use super::config::{HIDDEN_CONFIG, RedisConfig};
 use super::paths::RedisPaths;
-use crate::account::EngineAccount;
 use crate::cache_installs::RedisInstall;
 use crate::cgroup::CgroupLimits;
 use crate::error::EngineError;
+use crate::guard::{EngineGuardProgram, Signal};
 use crate::lease_deadline::LeaseDeadline;
-use crate::process::{EngineProcess, LaunchOptions, millis};
-use crate::supervisor::{Signal, SupervisorProgram};
+use crate::os_account::EngineOsAccount;
+use crate::process::{EngineLaunchOptions, EngineProcess, millis};
 
 const READY_POLL_BACKOFF: Backoff = Backoff::from_millis(5, 50);
 
@@ -25,9 +25,9 @@ pub struct RedisEnvironment {
     /// The installed Redis or Valkey executable that the servers run.
     pub install: RedisInstall,
     /// The OS account that the server runs as.
-    pub account: EngineAccount,
+    pub account: EngineOsAccount,
     /// The supervisor program under which the server runs.
-    pub guard: SupervisorProgram,
+    pub guard: EngineGuardProgram,
 }
 
 /// One Redis or Valkey server, running or not.
@@ -47,7 +47,7 @@ pub struct RunningRedis {
     has_json: bool,
     hides_config: bool,
     pub(super) paths: RedisPaths,
-    account: EngineAccount,
+    account: EngineOsAccount,
 }
 
 impl RedisServer {
@@ -80,7 +80,7 @@ impl RedisServer {
         let has_json = config.extras.module.is_some();
         account.write_private(&paths.acl(), &accounts.file(install, has_json))?;
         account.write_private(&paths.config(), &config.render(paths)?)?;
-        let process = EngineProcess::launch(LaunchOptions {
+        let process = EngineProcess::launch(EngineLaunchOptions {
             guard: &self.host.guard,
             account,
             folder: paths.folder(),
@@ -204,9 +204,9 @@ pub(crate) async fn wait_ready(
         }
         let phase = match client.is_ready().await {
             Ok(()) => return Ok(()),
-            Err(NotReadyReason::Refused(e)) => return Err(EngineError::redis("log in")(e)),
-            Err(NotReadyReason::Loading) => String::from("it is loading its data"),
-            Err(NotReadyReason::Silent(e)) => e.to_string(),
+            Err(RedisNotReadyReason::Refused(e)) => return Err(EngineError::redis("log in")(e)),
+            Err(RedisNotReadyReason::Loading) => String::from("it is loading its data"),
+            Err(RedisNotReadyReason::Silent(e)) => e.to_string(),
         };
         if since.elapsed() > within {
             return Err(EngineError::NotReady {

@@ -11,12 +11,12 @@ use std::process::Command;
 use rustix::fs::{Dir, Mode, OFlags, ResolveFlags, openat2};
 use rustix::io::Errno;
 
-use super::MountView;
+use super::EngineMountSpec;
 use super::cpu_architecture::CpuArchitecture;
-use crate::account::EngineAccount;
 use crate::error::EngineError;
-use crate::supervisor::SupervisorProgram;
-use crate::version_text::output_of;
+use crate::guard::EngineGuardProgram;
+use crate::os_account::EngineOsAccount;
+use crate::version_output::output_of;
 
 /// Maximum attempts to open a path while openat2 reports a concurrent mount or rename.
 const OPEN_TRIES: u32 = 100;
@@ -25,14 +25,18 @@ const OPEN_TRIES: u32 = 100;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EngineRootfs {
     folder: PathBuf,
-    account: EngineAccount,
-    guard: SupervisorProgram,
+    account: EngineOsAccount,
+    guard: EngineGuardProgram,
 }
 
 impl EngineRootfs {
     /// Describes the unpacked root file system in `folder`, an absolute path. Its executables run as `account`. Does no I/O.
     #[must_use]
-    pub fn new(folder: PathBuf, account: EngineAccount, guard: SupervisorProgram) -> EngineRootfs {
+    pub fn new(
+        folder: PathBuf,
+        account: EngineOsAccount,
+        guard: EngineGuardProgram,
+    ) -> EngineRootfs {
         EngineRootfs {
             folder,
             account,
@@ -119,8 +123,8 @@ impl EngineRootfs {
     }
 
     /// Describes the mounts of a process that runs in this unpacked root file system, with these host folders bind-mounted.
-    pub(crate) fn view(&self, visible: Vec<PathBuf>) -> MountView {
-        MountView {
+    pub(crate) fn view(&self, visible: Vec<PathBuf>) -> EngineMountSpec {
+        EngineMountSpec {
             root: self.folder.clone(),
             visible,
             programs: Vec::new(),

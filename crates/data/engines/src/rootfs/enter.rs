@@ -13,7 +13,7 @@ use nix::unistd::{chdir, getegid, geteuid, pivot_root};
 
 use super::host_mounts::{self, mount_memory, within};
 use super::mount_tree::{BindMount, MountTreeBuilder, bind, during, make_place, make_read_only};
-use super::{accounts, time_zones};
+use super::{passwd_files, time_zones};
 use crate::confine::Sandbox;
 
 /// Host paths that are visible in every engine's root file system.
@@ -35,7 +35,7 @@ pub(super) const HOST: &str = "/";
 
 /// The root file system and bind mounts with which an engine process runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MountView {
+pub struct EngineMountSpec {
     /// The folder that becomes the process's root file system; `/` for the host's own.
     pub(crate) root: PathBuf,
     /// Host folders that are bind-mounted at their original paths. Missing ones are skipped.
@@ -50,10 +50,10 @@ pub struct MountView {
     pub(crate) beside: Option<SecondRootMount>,
 }
 
-impl MountView {
+impl EngineMountSpec {
     /// Makes another installation's executables visible in this mount namespace. Their root file system is mounted at `at`, unless
     /// both share one.
-    pub fn with(mut self, other: MountView, at: &Path) -> MountView {
+    pub fn with(mut self, other: EngineMountSpec, at: &Path) -> EngineMountSpec {
         self.programs.extend(other.programs);
         self.beside = (self.root != other.root).then(|| SecondRootMount {
             root: other.root,
@@ -82,7 +82,7 @@ pub(crate) struct SecondRootMount {
 /// # Errors
 /// An OS error, with the operation that failed. The process must then exit.
 pub(crate) fn enter(
-    view: &MountView,
+    view: &EngineMountSpec,
     account: Option<(u32, u32)>,
     sandbox: Option<&Sandbox>,
 ) -> io::Result<()> {
@@ -117,7 +117,7 @@ pub(crate) fn enter(
         .into_iter()
         .chain(account)
         .collect();
-    accounts::write(&image, &made, &ids)?;
+    passwd_files::write(&image, &made, &ids)?;
     let visible = bind_mounts(view, &made, sandbox)?;
     match sandbox.filter(|_| view.is_of_host()) {
         Some(sandbox) => lay_host(base, &visible, sandbox)?,
@@ -158,7 +158,7 @@ fn lay_root(base: &Path, image: &Path, mut visible: Vec<BindMount>) -> io::Resul
 }
 
 fn bind_mounts(
-    view: &MountView,
+    view: &EngineMountSpec,
     made: &Path,
     sandbox: Option<&Sandbox>,
 ) -> io::Result<Vec<BindMount>> {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::enter::HOST;
-use super::{EngineRootfs, MountView};
+use super::{EngineMountSpec, EngineRootfs};
 
 /// The sorted names in a folder of the host.
 fn names_in(folder: &Path) -> Vec<OsString> {
@@ -99,11 +99,11 @@ impl InstallLocation {
 
     /// Describes the mount namespace in which this installation's `programs` run. The host folders in `visible` are mounted into
     /// it.
-    pub fn view(&self, programs: &[&Path], visible: &[&Path]) -> MountView {
+    pub fn view(&self, programs: &[&Path], visible: &[&Path]) -> EngineMountSpec {
         let owned = |paths: &[&Path]| paths.iter().map(|path| path.to_path_buf()).collect();
         match &self.0 {
             Some(root) => root.view(owned(visible)),
-            None => MountView {
+            None => EngineMountSpec {
                 root: PathBuf::from(HOST),
                 visible: owned(visible),
                 programs: owned(programs),

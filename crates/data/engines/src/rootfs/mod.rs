@@ -16,19 +16,19 @@
 //! Owns how an engine's root file system is built, and which engines are in it. The guard process enters it (`enter`) before
 //! starting the engine. Its mounts are private and vanish with the guard, and nothing is written to the image.
 
-mod accounts;
 mod cpu_architecture;
 mod engine_root;
 mod enter;
 mod host_mounts;
 mod install_location;
 mod mount_tree;
+mod passwd_files;
 mod repair;
 mod time_zones;
 mod version_store;
 
 pub use engine_root::EngineRootfs;
-pub use enter::MountView;
+pub use enter::EngineMountSpec;
 pub(crate) use enter::{SecondRootMount, enter};
 pub use install_location::InstallLocation;
 pub use version_store::{AddedEngineVersion, EngineVersionStore, StagedRootfs};

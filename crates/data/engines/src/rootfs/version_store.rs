@@ -17,9 +17,9 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::repair::repair;
-use crate::account::make_open_dir;
 use crate::durable_files;
 use crate::error::EngineError;
+use crate::os_account::make_open_dir;
 
 /// The format version of the JSON files that register engine versions added to this host.
 const FORMAT: u32 = 1;

@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 
 use super::CLIENT_ACCOUNT;
 use crate::error::EngineError;
-use crate::redis::{AGENT_ACCOUNT, RedisPaths, RedisTls, SENTINEL_ACCOUNT, quoted, tls_lines};
+use crate::redis::{AGENT_ACCOUNT, RedisPaths, RedisTlsMode, SENTINEL_ACCOUNT, quoted, tls_lines};
 
 /// The ACL rules for applications that query a Sentinel: the commands that Redis's documentation lists for them, and `INFO`. None
 /// of them changes anything.
@@ -23,7 +23,7 @@ pub struct SentinelConfig {
     /// The address on which the Sentinel listens.
     pub listen: SocketAddr,
     /// Whether the Sentinel uses TLS with clients, servers and other Sentinels.
-    pub tls: RedisTls,
+    pub tls: RedisTlsMode,
     /// The password with which Quorate's nodes and other Sentinels log in. All Sentinels of a region share it.
     pub inner_password: String,
     /// The password of clients.
@@ -54,8 +54,8 @@ impl SentinelConfig {
         line("bind", &[&self.listen.ip().to_string()])?;
         let port = self.listen.port().to_string();
         match self.tls {
-            RedisTls::Off => line("port", &[&port])?,
-            RedisTls::Only => {
+            RedisTlsMode::Off => line("port", &[&port])?,
+            RedisTlsMode::Only => {
                 line("port", &["0"])?;
                 line("tls-port", &[&port])?;
                 tls_lines(&paths.tls(), &mut line)?;
@@ -93,10 +93,10 @@ impl SentinelConfig {
 
 /// The id under which other Sentinels know a Sentinel of this identity: 40 hexadecimal digits.
 #[must_use]
-pub fn sentinel_id(identity: &str, tls: RedisTls) -> String {
+pub fn sentinel_id(identity: &str, tls: RedisTlsMode) -> String {
     let kind = match tls {
-        RedisTls::Off => "plain",
-        RedisTls::Only => "tls",
+        RedisTlsMode::Off => "plain",
+        RedisTlsMode::Only => "tls",
     };
     let digest = Sha256::digest(format!("quorate sentinel {kind} {identity}"));
     hex::encode(&digest[..20])

@@ -11,8 +11,8 @@ mod server;
 mod watch;
 
 pub use config::{SentinelConfig, sentinel_id};
-pub use server::{RunningSentinel, SentinelEvents, SentinelServer};
-pub use watch::{SentinelMonitorSettings, WatchedMaster, WatchedReplica};
+pub use server::{RunningSentinel, SentinelEventSubscription, SentinelServer};
+pub use watch::{SentinelMonitorSettings, SentinelPrimaryStatus, SentinelReplicaStatus};
 
 /// The account of clients that ask where primaries and replicas are.
 pub const CLIENT_ACCOUNT: &str = "client";

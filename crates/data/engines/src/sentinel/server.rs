@@ -8,9 +8,9 @@ use futures_util::StreamExt;
 use super::config::{SentinelConfig, epoch_in};
 use crate::cgroup::CgroupLimits;
 use crate::error::EngineError;
-use crate::process::{EngineProcess, LaunchOptions};
+use crate::guard::Signal;
+use crate::process::{EngineLaunchOptions, EngineProcess};
 use crate::redis::{AGENT_ACCOUNT, RedisClient, RedisEnvironment, RedisPaths, wait_ready};
-use crate::supervisor::Signal;
 
 /// Overrides of Sentinel's timers, whose defaults suit a 30 s timeout. It polls INFO every second instead of every 10 s, and
 /// pings servers and queries other Sentinels more than once a second. After a pause of its own it blocks failovers for 2 s
@@ -44,9 +44,9 @@ pub struct SentinelServer {
 }
 
 /// A subscription to a Sentinel's events.
-pub struct SentinelEvents(redis::aio::PubSub);
+pub struct SentinelEventSubscription(redis::aio::PubSub);
 
-impl SentinelEvents {
+impl SentinelEventSubscription {
     /// Waits until the Sentinel announces a new primary. False if the connection has ended.
     pub async fn wait_for_new_primary(&mut self) -> bool {
         self.0.on_message().next().await.is_some()
@@ -90,7 +90,7 @@ impl SentinelServer {
         }
         account.write_private(&paths.acl(), &config.acl())?;
         account.write_private(&paths.config(), &config.render(paths)?)?;
-        let process = EngineProcess::launch(LaunchOptions {
+        let process = EngineProcess::launch(EngineLaunchOptions {
             guard: &self.host.guard,
             account,
             folder: paths.folder(),
@@ -142,7 +142,10 @@ impl RunningSentinel {
     ///
     /// # Errors
     /// [`EngineError::Redis`].
-    pub async fn events(&self) -> Result<SentinelEvents, EngineError> {
-        self.client.subscribe(&TURNS).await.map(SentinelEvents)
+    pub async fn events(&self) -> Result<SentinelEventSubscription, EngineError> {
+        self.client
+            .subscribe(&TURNS)
+            .await
+            .map(SentinelEventSubscription)
     }
 }

@@ -30,7 +30,7 @@ pub struct SentinelMonitorSettings {
 
 /// A primary's state, as a Sentinel reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WatchedMaster {
+pub struct SentinelPrimaryStatus {
     /// The name under which the Sentinel monitors the primary.
     pub name: String,
     /// The primary's address.
@@ -55,11 +55,11 @@ pub struct WatchedMaster {
     pub replicas: u16,
 }
 
-impl WatchedMaster {
+impl SentinelPrimaryStatus {
     /// A primary of which only the name, address and epoch are known.
     #[must_use]
-    pub fn at_epoch(name: &str, address: SocketAddr, config_epoch: u64) -> WatchedMaster {
-        WatchedMaster {
+    pub fn at_epoch(name: &str, address: SocketAddr, config_epoch: u64) -> SentinelPrimaryStatus {
+        SentinelPrimaryStatus {
             name: name.to_owned(),
             address,
             quorum: 0,
@@ -77,7 +77,7 @@ impl WatchedMaster {
 
 /// A replica's state, as a Sentinel reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WatchedReplica {
+pub struct SentinelReplicaStatus {
     /// The replica's address.
     pub address: SocketAddr,
     /// Whether this Sentinel considers the replica down.
@@ -161,7 +161,7 @@ impl RedisClient {
     /// [`EngineError::Redis`].
     pub async fn introduce(
         &self,
-        master: &WatchedMaster,
+        master: &SentinelPrimaryStatus,
         id: &str,
         at: SocketAddr,
     ) -> Result<(), EngineError> {
@@ -182,9 +182,9 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`].
-    pub async fn watched(&self) -> Result<Vec<WatchedMaster>, EngineError> {
+    pub async fn watched(&self) -> Result<Vec<SentinelPrimaryStatus>, EngineError> {
         let said: Vec<BTreeMap<String, String>> = self.ask(&["SENTINEL", "MASTERS"]).await?;
-        let mut masters: Vec<WatchedMaster> = said.iter().filter_map(master).collect();
+        let mut masters: Vec<SentinelPrimaryStatus> = said.iter().filter_map(master).collect();
         for master in masters.iter_mut().filter(|master| master.replicas > 0) {
             let replicas = self.watched_replicas(&master.name).await?;
             let promotable = replicas.iter().filter(|replica| replica.promotable).count();
@@ -197,7 +197,10 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`].
-    pub async fn watched_replicas(&self, name: &str) -> Result<Vec<WatchedReplica>, EngineError> {
+    pub async fn watched_replicas(
+        &self,
+        name: &str,
+    ) -> Result<Vec<SentinelReplicaStatus>, EngineError> {
         let said: Vec<BTreeMap<String, String>> = self.ask(&["SENTINEL", "REPLICAS", name]).await?;
         Ok(said.iter().filter_map(replica).collect())
     }
@@ -220,8 +223,8 @@ fn number<N: std::str::FromStr + Default>(fields: &SentinelReplyFields, name: &s
     value.unwrap_or_default()
 }
 
-fn master(fields: &SentinelReplyFields) -> Option<WatchedMaster> {
-    Some(WatchedMaster {
+fn master(fields: &SentinelReplyFields) -> Option<SentinelPrimaryStatus> {
+    Some(SentinelPrimaryStatus {
         name: fields.get("name")?.clone(),
         address: address(fields)?,
         quorum: number(fields, "quorum"),
@@ -237,8 +240,8 @@ fn master(fields: &SentinelReplyFields) -> Option<WatchedMaster> {
     })
 }
 
-fn replica(fields: &SentinelReplyFields) -> Option<WatchedReplica> {
-    Some(WatchedReplica {
+fn replica(fields: &SentinelReplyFields) -> Option<SentinelReplicaStatus> {
+    Some(SentinelReplicaStatus {
         address: address(fields)?,
         down: has_flag(fields, "s_down") || has_flag(fields, "disconnected"),
         linked: fields

@@ -11,7 +11,8 @@ use crate::cgroup::CgroupLimits;
 use crate::error::EngineError;
 use crate::memcached::{MemcachedConfig, MemcachedEnvironment, MemcachedServer};
 use crate::redis::{
-    RedisAclUsers, RedisConfig, RedisEnvironment, RedisPaths, RedisServer, RedisTls, RunningRedis,
+    RedisAclUsers, RedisConfig, RedisEnvironment, RedisPaths, RedisServer, RedisTlsMode,
+    RunningRedis,
 };
 
 impl SmokeTestEnvironment {
@@ -92,13 +93,13 @@ impl SmokeTestEnvironment {
         };
         let config = RedisConfig {
             listen: free_address()?,
-            tls: RedisTls::Off,
+            tls: RedisTlsMode::Off,
             primary,
             cluster: None,
             hides_config: true,
             inner_password: password.to_owned(),
             parameters: Vec::new(),
-            extras: crate::redis::RedisFeatures::default(),
+            extras: crate::redis::RedisOptionalFeatures::default(),
         };
         let accounts = RedisAclUsers {
             blocked: Vec::new(),

@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use quorate_disposal::DisposalReason;
 
-use crate::account::{EngineAccount, make_open_dir};
 use crate::durable_files;
 use crate::error::EngineError;
-use crate::folder::TlsPem;
+use crate::folder::TlsPemBundle;
+use crate::guard::EngineGuardProgram;
 use crate::member::MemberPaths;
+use crate::os_account::{EngineOsAccount, make_open_dir};
 use crate::process::millis;
-use crate::supervisor::SupervisorProgram;
 
 /// How long a smoke test waits for a server to start, or for a replica to catch up.
 pub const STEP_WAIT: Duration = Duration::from_secs(120);
@@ -24,13 +24,13 @@ pub struct SmokeTestEnvironment {
     /// The scratch folder. The account must be able to reach it, and nobody else may use it meanwhile.
     pub folder: PathBuf,
     /// The account that the servers run as.
-    pub account: EngineAccount,
+    pub account: EngineOsAccount,
     /// The supervisor program under which the servers run.
-    pub guard: SupervisorProgram,
+    pub guard: EngineGuardProgram,
     /// A server's certificate for 127.0.0.1.
-    pub server_tls: TlsPem,
+    pub server_tls: TlsPemBundle,
     /// The replication account's client certificate, from the same CA as the server's.
-    pub follower_tls: TlsPem,
+    pub follower_tls: TlsPemBundle,
     /// The subject of the replication certificate, in OpenSSL's one-line form.
     pub follower_subject: String,
 }

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_engines::TlsPem;
+use quorate_engines::TlsPemBundle;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose,
 };
@@ -48,14 +48,14 @@ impl ServerFixture {
         self.folder.path().join("ca.crt")
     }
 
-    pub(crate) fn certificate(&self, common_name: &str) -> TlsPem {
+    pub(crate) fn certificate(&self, common_name: &str) -> TlsPemBundle {
         let names = vec![String::from("127.0.0.1"), String::from("localhost")];
         let mut params = CertificateParams::new(names).unwrap();
         params
             .distinguished_name
             .push(DnType::CommonName, common_name);
         let key = KeyPair::generate().unwrap();
-        TlsPem {
+        TlsPemBundle {
             cert: params.signed_by(&key, &self.authority).unwrap().pem(),
             key: key.serialize_pem(),
             ca: self.authority.pem(),

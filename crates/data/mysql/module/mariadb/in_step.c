@@ -14,7 +14,7 @@
  *
  * It also syncs db.opt, which has a database's collation. MariaDB leaves that to the kernel.
  *
- * All that is used of the server is looked up by name. One without these names goes without this module (`semi_sync_module.rs`).
+ * All that is used of the server is looked up by name. One without these names goes without this module (`semi_sync_preload.rs`).
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -31,7 +31,7 @@
 #include "../io_timing.h"
 #include "../outsiders.h"
 
-/* Milliseconds: `FOREVER_MS` in `standby.rs`. A writer with another limit only listens to its standby. */
+/* Milliseconds: `FOREVER_MS` in `semi_sync.rs`. A writer with another limit only listens to its standby. */
 #define FOREVER 315360000000ul
 /* my_command.h */
 #define COM_BINLOG_DUMP 18

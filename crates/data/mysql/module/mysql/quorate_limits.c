@@ -32,7 +32,7 @@ extern Text statement_of(THD *thd) __asm__("_Z16thd_query_unsafeP3THD");
 enum { SHUTDOWN = 1 << 7, FILES = 1 << 9, SUPER = 1 << 15, RESERVED = SHUTDOWN | FILES | SUPER };
 enum { ER_SPECIFIC_ACCESS_DENIED_ERROR = 1227 };
 
-/* Those of the master user (`accounts.rs`), and others that reach neither the host nor replication. */
+/* Those of the master user (`bootstrap_accounts.rs`), and others that reach neither the host nor replication. */
 static const char *const ALLOWED[] = {
 	"ALLOW_NONEXISTENT_DEFINER", "APPLICATION_PASSWORD_ADMIN", "CONNECTION_ADMIN", "CREATE_SPATIAL_REFERENCE_SYSTEM",
 	"FLUSH_OPTIMIZER_COSTS", "FLUSH_PRIVILEGES", "FLUSH_STATUS", "FLUSH_TABLES", "FLUSH_USER_RESOURCES", "OPTIMIZE_LOCAL_TABLE",

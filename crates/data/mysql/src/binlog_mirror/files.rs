@@ -21,7 +21,7 @@ const RANGE_BYTES_MAX: u64 = 4 << 20;
 
 /// A binlog file's name, and its size up to the end of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BinlogFileSize {
+pub struct BinlogFileExtent {
     pub(super) name: String,
     pub(super) bytes: u64,
 }
@@ -40,10 +40,10 @@ impl RunningMysql {
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Unexpected`].
-    pub async fn log_sizes(&self) -> Result<Vec<BinlogFileSize>, EngineError> {
+    pub async fn log_sizes(&self) -> Result<Vec<BinlogFileExtent>, EngineError> {
         let size = |row: &Row| {
             let row = std::slice::from_ref(row);
-            Some(BinlogFileSize {
+            Some(BinlogFileExtent {
                 name: text(row, "Log_name")?,
                 bytes: text(row, "File_size")?.parse().ok()?,
             })
@@ -80,7 +80,7 @@ pub struct BinlogMirror {
     /// The bytes mirrored so far of each binlog file.
     held: BTreeMap<String, u64>,
     /// The primary's binlog file sizes as of the last time that the standby had copied them completely.
-    pub(super) whole: Vec<BinlogFileSize>,
+    pub(super) whole: Vec<BinlogFileExtent>,
 }
 
 impl BinlogMirror {
@@ -104,7 +104,7 @@ impl BinlogMirror {
     /// [`EngineError::Io`].
     pub async fn lacking(
         &mut self,
-        primary: &[BinlogFileSize],
+        primary: &[BinlogFileExtent],
     ) -> Result<Vec<BinlogRange>, EngineError> {
         let sizes: BTreeMap<_, _> = primary
             .iter()
@@ -135,7 +135,7 @@ impl BinlogMirror {
             .collect())
     }
 
-    fn lacking_of(&self, file: &BinlogFileSize) -> Vec<BinlogRange> {
+    fn lacking_of(&self, file: &BinlogFileExtent) -> Vec<BinlogRange> {
         let mut at = self.held.get(&file.name).copied().unwrap_or(0);
         let mut ranges = Vec::new();
         while at < file.bytes {
@@ -174,7 +174,7 @@ impl BinlogMirror {
     }
 
     /// Records that the standby's copy of the primary's binlog is complete up to these file sizes.
-    pub fn note_complete(&mut self, primary: Vec<BinlogFileSize>) {
+    pub fn note_complete(&mut self, primary: Vec<BinlogFileExtent>) {
         self.whole = primary;
     }
 }

@@ -8,5 +8,5 @@ mod takeover;
 #[cfg(test)]
 mod tests;
 
-pub use files::{BinlogFileSize, BinlogMirror, BinlogRange};
+pub use files::{BinlogFileExtent, BinlogMirror, BinlogRange};
 pub use takeover::CompleteBinlogMirror;

@@ -10,12 +10,12 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_engines::{EngineAccount, EngineError, blocking, durable_files};
+use quorate_engines::{EngineError, EngineOsAccount, blocking, durable_files};
 
 use super::BinlogMirror;
 use crate::binlog::{BinlogEventKind, BinlogReader, listed, log_files, previous};
 use crate::gtid_set::GtidSet;
-use crate::replay::transactions_of;
+use crate::pitr_replay::transactions_of;
 use crate::running_server::RunningMysql;
 
 const DOING: &str = "take over the primary's binary log";
@@ -161,7 +161,7 @@ impl CompleteBinlogMirror {
 
     /// Installs the copy of the former primary's binlog as this server's binlog. The server's own files are moved to that copy's
     /// folder, since deleting them can be slow.
-    pub(super) fn move_into(self, data: &Path, account: &EngineAccount) -> io::Result<()> {
+    pub(super) fn move_into(self, data: &Path, account: &EngineOsAccount) -> io::Result<()> {
         let own = log_files(data)?;
         let last = data.join(own.last().ok_or(ErrorKind::NotFound)?);
         if !matches!(

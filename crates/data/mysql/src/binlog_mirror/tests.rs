@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use quorate_engines::EngineAccount;
+use quorate_engines::EngineOsAccount;
 use tempfile::TempDir;
 
 use super::*;
@@ -56,11 +56,11 @@ impl SyntheticBinlog {
 
 /// Feeds these binlog files to a standby's copy of its primary's binlog.
 async fn pull(mirror: &mut BinlogMirror, files: &[(&str, &[u8])]) {
-    let size = |(name, bytes): &(&str, &[u8])| BinlogFileSize {
+    let size = |(name, bytes): &(&str, &[u8])| BinlogFileExtent {
         name: (*name).to_owned(),
         bytes: bytes.len() as u64,
     };
-    let sizes: Vec<BinlogFileSize> = files.iter().map(size).collect();
+    let sizes: Vec<BinlogFileExtent> = files.iter().map(size).collect();
     for range in mirror.lacking(&sizes).await.unwrap() {
         let (_, bytes) = files.iter().find(|(name, _)| *name == range.name).unwrap();
         let part = bytes[usize::try_from(range.at).unwrap()..].to_vec();
@@ -85,7 +85,7 @@ fn promote(
     fs::write(data.join("binlog.1"), log(own_flags, 1..=1).bytes)?;
     let mut set = GtidSet::default();
     set.add(ONE_SEQUENCE, (1, applied));
-    let account = EngineAccount::resolve(None).unwrap();
+    let account = EngineOsAccount::resolve(None).unwrap();
     mirror.end_at(&set, &data)?.move_into(&data, &account)?;
     let read = |name: String| Ok((name.clone(), fs::read(data.join(name))?));
     log_files(&data)?.into_iter().map(read).collect()

@@ -9,21 +9,21 @@ use quorate_base::UnixMillis;
 use quorate_engines::EngineError;
 use tokio::task::JoinHandle;
 
-use super::batch::read_ahead;
 use super::binlog_stream::SourceBinlogStream;
+use super::commit_batching::read_ahead;
 use super::settings_tables::{ExternalSourceSettings, commit_if, halted, note, quoted, reached};
-use super::stop_reason::ReplicationStopReason;
+use super::stop_reason::ExternalReplicationStopReason;
 use super::translate::{ApplierStep, BinlogTranslator};
 use super::versioned_rows::VersionedRowConverter;
-use crate::accounts::master_privileges;
 use crate::admin::unlimited_session;
+use crate::bootstrap_accounts::master_privileges;
 use crate::error::mysql_error;
 use crate::flavour::Flavour;
 use crate::read_only::UNLOGGED;
 use crate::replication::client_tls;
 use crate::replication::text;
 use crate::running_server::RunningMysql;
-use crate::standby::{NO_SUCH_TABLE, briefly};
+use crate::semi_sync::{NO_SUCH_TABLE, briefly};
 use crate::{MysqlVersion, REPLICATION_USER};
 
 const DOING: &str = "follow an external source";
@@ -37,14 +37,14 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// One attempt to replicate from an external source. Dropping it ends the attempt.
 #[derive(Debug)]
-pub(crate) struct ReplicationAttempt {
+pub(crate) struct ExternalReplicationAttempt {
     turn: u64,
     since: Instant,
     /// The replication task; none once its result has been recorded.
-    task: Option<JoinHandle<Result<!, ReplicationStopReason>>>,
+    task: Option<JoinHandle<Result<!, ExternalReplicationStopReason>>>,
 }
 
-impl Drop for ReplicationAttempt {
+impl Drop for ExternalReplicationAttempt {
     fn drop(&mut self) {
         if let Some(task) = &self.task {
             task.abort();
@@ -68,7 +68,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
             // Treat a panic as a damaged binlog: the MySQL client library panics at some truncated events.
             let Err(halt) = ended
                 .await
-                .unwrap_or_else(|e| Err(ReplicationStopReason::damaged(e)));
+                .unwrap_or_else(|e| Err(ExternalReplicationStopReason::damaged(e)));
             if let Some(report) = halted(&halt, last.turn) {
                 briefly(server.run(DOING, &report)).await?;
             }
@@ -108,7 +108,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
         turn,
     };
     let task = Some(tokio::spawn(applier.follow()));
-    *applying = Some(ReplicationAttempt {
+    *applying = Some(ExternalReplicationAttempt {
         turn,
         since: Instant::now(),
         task,
@@ -183,7 +183,7 @@ struct BinlogApplier {
 }
 
 impl BinlogApplier {
-    async fn follow(mut self) -> Result<!, ReplicationStopReason> {
+    async fn follow(mut self) -> Result<!, ExternalReplicationStopReason> {
         let mut session = match self.session.take() {
             Some(session) => session,
             None => Conn::new(self.account.clone()).await?,
@@ -222,7 +222,7 @@ impl BinlogApplier {
                         }
                     }
                     ApplierStep::Run(sql) if packet.is_some_and(|most| sql.len() + 1 >= most) => {
-                        return Err(ReplicationStopReason::too_large());
+                        return Err(ExternalReplicationStopReason::too_large());
                     }
                     ApplierStep::Run(sql) => {
                         let sql = row_ends.convert(&mut session, sql).await?;
@@ -231,7 +231,9 @@ impl BinlogApplier {
                     ApplierStep::RunFailing(sql, code) => match session.query_drop(sql).await {
                         Err(Error::Server(error)) if error.code == code => {}
                         Err(other) => return Err(other.into()),
-                        Ok(()) => return Err(ReplicationStopReason::unexpected_success(code)),
+                        Ok(()) => {
+                            return Err(ExternalReplicationStopReason::unexpected_success(code));
+                        }
                     },
                     ApplierStep::Nontransactional => {}
                     ApplierStep::Doubt(sql) => {
@@ -266,7 +268,7 @@ impl BinlogApplier {
     async fn read_settings(
         &self,
         session: &mut Conn,
-    ) -> Result<ExternalSourceSettings, ReplicationStopReason> {
+    ) -> Result<ExternalSourceSettings, ExternalReplicationStopReason> {
         let alone: Option<Option<bool>> = session
             .query_first("SELECT GET_LOCK('rds_external_source', 60)")
             .await?;
@@ -275,7 +277,7 @@ impl BinlogApplier {
             .await?;
         let order = ExternalSourceSettings::of(&rows)
             .filter(|order| alone == Some(Some(true)) && order.turn == self.turn);
-        let order = order.ok_or(ReplicationStopReason::Ordered)?;
+        let order = order.ok_or(ExternalReplicationStopReason::Ordered)?;
         if order
             .owner
             .as_ref()
@@ -283,10 +285,10 @@ impl BinlogApplier {
         {
             // A restored copy must not resume replication by itself: it would fetch again the mistake that the restore undid.
             let why = "This is a copy of the database that followed the source. CALL mysql.rds_start_replication to continue from here";
-            return Err(ReplicationStopReason::Lasting(0, why.to_owned()));
+            return Err(ExternalReplicationStopReason::Lasting(0, why.to_owned()));
         }
         if let Some(sql) = &order.in_doubt {
-            return Err(ReplicationStopReason::fatal(format!(
+            return Err(ExternalReplicationStopReason::fatal(format!(
                 "A statement was interrupted. If it took effect, CALL mysql.rds_skip_repl_error; \
                  otherwise CALL mysql.rds_start_replication. It began: {sql}"
             )));

@@ -12,7 +12,7 @@ pub(super) struct SourceBinlogPosition {
 
 /// A transaction's GTID on the source.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Gtid {
+pub(super) enum ExternalSourceGtid {
     Mariadb {
         domain: u32,
         server: u32,
@@ -26,12 +26,12 @@ pub(super) enum Gtid {
 
 impl SourceBinlogPosition {
     /// Advances this binlog position's GTID set past one transaction.
-    pub(super) fn pass(&mut self, gtid: &Gtid) {
+    pub(super) fn pass(&mut self, gtid: &ExternalSourceGtid) {
         let Some(gtids) = &mut self.gtids else {
             return;
         };
         *gtids = match gtid {
-            Gtid::Mariadb {
+            ExternalSourceGtid::Mariadb {
                 domain,
                 server,
                 number,
@@ -42,7 +42,7 @@ impl SourceBinlogPosition {
                 let others = others.filter(|other| !other.is_empty() && !other.starts_with(&own));
                 others.chain([last.as_str()]).collect::<Vec<_>>().join(",")
             }
-            Gtid::Mysql { server, number } => {
+            ExternalSourceGtid::Mysql { server, number } => {
                 let mut set = GtidSet::parse(gtids);
                 set.insert(&hex::encode(server), *number);
                 set.to_string()
@@ -55,7 +55,7 @@ impl SourceBinlogPosition {
 mod tests {
     use super::*;
 
-    fn after(gtids: &str, gtid: &Gtid) -> String {
+    fn after(gtids: &str, gtid: &ExternalSourceGtid) -> String {
         let mut place = SourceBinlogPosition {
             gtids: Some(gtids.to_owned()),
             ..SourceBinlogPosition::default()
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn a_domain_has_its_last_transaction_alone() {
-        let next = Gtid::Mariadb {
+        let next = ExternalSourceGtid::Mariadb {
             domain: 1,
             server: 9,
             number: 8,
@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn ranges_that_meet_become_one() {
         let server = "abababab-abab-abab-abab-abababababab";
-        let next = Gtid::Mysql {
+        let next = ExternalSourceGtid::Mysql {
             server: [0xab; 16],
             number: 4,
         };

@@ -9,7 +9,7 @@ use mysql_async::{BinlogStream, BinlogStreamRequest, Conn, OptsBuilder, Sid, Ssl
 use tokio::time::timeout;
 
 use super::settings_tables::{ExternalSourceSettings, quoted};
-use super::stop_reason::ReplicationStopReason;
+use super::stop_reason::ExternalReplicationStopReason;
 use crate::flavour::Flavour;
 use crate::gtid_set::GtidSet;
 
@@ -31,20 +31,21 @@ impl SourceBinlogStream {
         flavour: Flavour,
         follower: u32,
         own_tls: Option<SslOpts>,
-    ) -> Result<SourceBinlogStream, ReplicationStopReason> {
+    ) -> Result<SourceBinlogStream, ExternalReplicationStopReason> {
         let opened = timeout(CONNECT_MAX, ask(order, flavour, follower, own_tls)).await;
         opened
-            .map_err(ReplicationStopReason::unreachable)?
+            .map_err(ExternalReplicationStopReason::unreachable)?
             .map(SourceBinlogStream)
     }
 
-    pub(super) async fn next(&mut self) -> Result<Event, ReplicationStopReason> {
+    pub(super) async fn next(&mut self) -> Result<Event, ExternalReplicationStopReason> {
         let next = timeout(SILENCE_MAX, self.0.next())
             .await
-            .map_err(ReplicationStopReason::unreachable)?;
-        let next =
-            next.ok_or_else(|| ReplicationStopReason::unreachable("it has closed the connection"))?;
-        next.map_err(ReplicationStopReason::of_source)
+            .map_err(ExternalReplicationStopReason::unreachable)?;
+        let next = next.ok_or_else(|| {
+            ExternalReplicationStopReason::unreachable("it has closed the connection")
+        })?;
+        next.map_err(ExternalReplicationStopReason::of_source)
     }
 }
 
@@ -53,7 +54,7 @@ async fn ask(
     flavour: Flavour,
     follower: u32,
     own_tls: Option<SslOpts>,
-) -> Result<BinlogStream, ReplicationStopReason> {
+) -> Result<BinlogStream, ExternalReplicationStopReason> {
     // As at AWS, the connection is encrypted and the certificate is not checked: the procedures take no CA certificate.
     let tls = SslOpts::default()
         .with_danger_accept_invalid_certs(true)
@@ -68,20 +69,20 @@ async fn ask(
         .ssl_opts(own_tls.or(order.tls.then_some(tls)));
     let mut source = Conn::new(options)
         .await
-        .map_err(ReplicationStopReason::of_source)?;
+        .map_err(ExternalReplicationStopReason::of_source)?;
     let reported = source
         .query_first("SELECT VERSION(), @@GLOBAL.server_id")
         .await;
     let (version, id): (String, u32) = reported
-        .map_err(ReplicationStopReason::of_source)?
+        .map_err(ExternalReplicationStopReason::of_source)?
         .unwrap_or_default();
     if id == follower {
-        return Err(ReplicationStopReason::fatal(
+        return Err(ExternalReplicationStopReason::fatal(
             "The source is this server itself",
         ));
     }
     if version.contains("MariaDB") != (flavour == Flavour::Mariadb) {
-        return Err(ReplicationStopReason::fatal(format!(
+        return Err(ExternalReplicationStopReason::fatal(format!(
             "The source has version {version}, and MySQL and MariaDB cannot read each other's logs. Use an instance of \
              the source's engine: add that engine with `quorate engine add`"
         )));
@@ -89,7 +90,7 @@ async fn ask(
     source
         .query_drop(WISHES)
         .await
-        .map_err(ReplicationStopReason::of_source)?;
+        .map_err(ExternalReplicationStopReason::of_source)?;
     let request = BinlogStreamRequest::new(follower);
     let place = &order.place;
     let request = match (&place.gtids, flavour) {
@@ -101,20 +102,20 @@ async fn ask(
             source
                 .query_drop(from)
                 .await
-                .map_err(ReplicationStopReason::of_source)?;
+                .map_err(ExternalReplicationStopReason::of_source)?;
             request
         }
         (Some(gtids), Flavour::Mysql) => {
             let gtids = GtidSet::parse(gtids).to_string();
             let servers: Result<Vec<Sid<'_>>, _> =
                 gtids.split_terminator(',').map(str::parse).collect();
-            request
-                .with_gtid()
-                .with_gtid_set(servers.map_err(|e| ReplicationStopReason::fatal(e.to_string()))?)
+            request.with_gtid().with_gtid_set(
+                servers.map_err(|e| ExternalReplicationStopReason::fatal(e.to_string()))?,
+            )
         }
     };
     source
         .get_binlog_stream(request)
         .await
-        .map_err(ReplicationStopReason::of_source)
+        .map_err(ExternalReplicationStopReason::of_source)
 }

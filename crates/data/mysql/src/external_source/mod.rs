@@ -8,10 +8,10 @@
 //!   as in doubt before it runs.
 
 mod applier;
-mod batch;
 mod binlog_position;
 mod binlog_stream;
-mod invoker;
+mod commit_batching;
+mod current_user_rewrite;
 mod procedures;
 mod session_state;
 mod settings_tables;
@@ -20,7 +20,7 @@ mod translate;
 mod versioned_rows;
 
 pub use applier::keep_external_source;
-pub(crate) use applier::{APPLIER_USER, ReplicationAttempt};
+pub(crate) use applier::{APPLIER_USER, ExternalReplicationAttempt};
 pub(crate) use procedures::procedures;
 pub(crate) use session_state::EventFieldCursor;
 pub(crate) use settings_tables::{PROGRESS, SOURCE, TABLES};

@@ -7,7 +7,7 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row};
 
 use super::binlog_position::SourceBinlogPosition;
-use super::stop_reason::ReplicationStopReason;
+use super::stop_reason::ExternalReplicationStopReason;
 use crate::replication::text;
 
 /// The table of connection settings. It is separate from the progress, so that the password is not logged again with each
@@ -85,7 +85,7 @@ impl ExternalSourceSettings {
         &self,
         session: &mut Conn,
         changes: &str,
-    ) -> Result<(), ReplicationStopReason> {
+    ) -> Result<(), ExternalReplicationStopReason> {
         commit_if(session, changes, &format!("turn = {}", self.turn)).await
     }
 }
@@ -94,14 +94,14 @@ pub(super) async fn commit_if(
     session: &mut Conn,
     changes: &str,
     condition: &str,
-) -> Result<(), ReplicationStopReason> {
+) -> Result<(), ExternalReplicationStopReason> {
     // PITR uses the binlog's timestamps, so use this server's own time.
     session.query_drop("SET timestamp = DEFAULT").await?;
     session
         .query_drop(format!("UPDATE {PROGRESS} SET {changes} WHERE {condition}"))
         .await?;
     if session.affected_rows() == 0 {
-        return Err(ReplicationStopReason::Ordered);
+        return Err(ExternalReplicationStopReason::Ordered);
     }
     Ok(session.query_drop("COMMIT").await?)
 }
@@ -115,11 +115,11 @@ pub(super) fn reached(place: &SourceBinlogPosition, behind_s: u64) -> String {
 }
 
 /// The SQL that records for users why external replication has stopped.
-pub(super) fn halted(halt: &ReplicationStopReason, turn: u64) -> Option<String> {
+pub(super) fn halted(halt: &ExternalReplicationStopReason, turn: u64) -> Option<String> {
     let (state, errno, why) = match halt {
-        ReplicationStopReason::Ordered => return None,
-        ReplicationStopReason::Passing(errno, why) => ("connecting", errno, why),
-        ReplicationStopReason::Lasting(errno, why) => ("stopped", errno, why),
+        ExternalReplicationStopReason::Ordered => return None,
+        ExternalReplicationStopReason::Passing(errno, why) => ("connecting", errno, why),
+        ExternalReplicationStopReason::Lasting(errno, why) => ("stopped", errno, why),
     };
     Some(format!(
         "UPDATE {PROGRESS} SET state = '{state}', behind = NULL, errno = {errno}, error = {} WHERE turn = {turn}",

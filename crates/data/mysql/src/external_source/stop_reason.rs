@@ -12,7 +12,7 @@ const UNREACHABLE: u16 = 2003;
 const FATAL: u16 = 1593;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum ReplicationStopReason {
+pub(super) enum ExternalReplicationStopReason {
     /// Replication from the external source stopped because a user changed its configuration.
     Ordered,
     /// A transient error: a retry may succeed.
@@ -21,52 +21,55 @@ pub(super) enum ReplicationStopReason {
     Lasting(u16, String),
 }
 
-impl ReplicationStopReason {
-    pub(super) fn fatal(why: impl Into<String>) -> ReplicationStopReason {
-        ReplicationStopReason::Lasting(FATAL, why.into())
+impl ExternalReplicationStopReason {
+    pub(super) fn fatal(why: impl Into<String>) -> ExternalReplicationStopReason {
+        ExternalReplicationStopReason::Lasting(FATAL, why.into())
     }
 
-    pub(super) fn damaged(why: impl std::fmt::Display) -> ReplicationStopReason {
-        ReplicationStopReason::fatal(format!("The source's log cannot be read: {why}"))
+    pub(super) fn damaged(why: impl std::fmt::Display) -> ExternalReplicationStopReason {
+        ExternalReplicationStopReason::fatal(format!("The source's log cannot be read: {why}"))
     }
 
-    pub(super) fn unreachable(why: impl std::fmt::Display) -> ReplicationStopReason {
-        ReplicationStopReason::Passing(UNREACHABLE, format!("The source does not answer: {why}"))
+    pub(super) fn unreachable(why: impl std::fmt::Display) -> ExternalReplicationStopReason {
+        ExternalReplicationStopReason::Passing(
+            UNREACHABLE,
+            format!("The source does not answer: {why}"),
+        )
     }
 
-    pub(super) fn too_large() -> ReplicationStopReason {
+    pub(super) fn too_large() -> ExternalReplicationStopReason {
         let why =
             "A row or statement of the source is too large: raise the parameter max_allowed_packet";
-        ReplicationStopReason::Lasting(PACKET_TOO_LARGE, why.to_owned())
+        ExternalReplicationStopReason::Lasting(PACKET_TOO_LARGE, why.to_owned())
     }
 
-    pub(super) fn unexpected_success(code: u16) -> ReplicationStopReason {
-        ReplicationStopReason::fatal(format!(
+    pub(super) fn unexpected_success(code: u16) -> ExternalReplicationStopReason {
+        ExternalReplicationStopReason::fatal(format!(
             "A statement has succeeded here, but failed with error {code} at the source"
         ))
     }
 
-    pub(super) fn of_source(error: Error) -> ReplicationStopReason {
+    pub(super) fn of_source(error: Error) -> ExternalReplicationStopReason {
         let Error::Server(error) = error else {
-            return ReplicationStopReason::unreachable(error);
+            return ExternalReplicationStopReason::unreachable(error);
         };
         let why = format!("The source returned an error: {}", error.message);
         match error.code {
-            NOT_IN_THE_LOG => ReplicationStopReason::Lasting(error.code, why),
-            _ => ReplicationStopReason::Passing(error.code, why),
+            NOT_IN_THE_LOG => ExternalReplicationStopReason::Lasting(error.code, why),
+            _ => ExternalReplicationStopReason::Passing(error.code, why),
         }
     }
 }
 
 /// Classifies an error from the local server as transient or permanent.
-impl From<Error> for ReplicationStopReason {
-    fn from(error: Error) -> ReplicationStopReason {
+impl From<Error> for ExternalReplicationStopReason {
+    fn from(error: Error) -> ExternalReplicationStopReason {
         match error {
             Error::Server(e) if PASSING.contains(&e.code) => {
-                ReplicationStopReason::Passing(e.code, e.message)
+                ExternalReplicationStopReason::Passing(e.code, e.message)
             }
-            Error::Server(e) => ReplicationStopReason::Lasting(e.code, e.message),
-            other => ReplicationStopReason::Passing(UNREACHABLE, other.to_string()),
+            Error::Server(e) => ExternalReplicationStopReason::Lasting(e.code, e.message),
+            other => ExternalReplicationStopReason::Passing(UNREACHABLE, other.to_string()),
         }
     }
 }

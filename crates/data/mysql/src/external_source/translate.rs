@@ -7,13 +7,13 @@ use base64::engine::general_purpose::STANDARD;
 use mysql_async::binlog::BinlogChecksumAlg::BINLOG_CHECKSUM_ALG_CRC32 as CRC32;
 use mysql_async::binlog::events::{Event, QueryEvent};
 
-use super::binlog_position::{Gtid, SourceBinlogPosition};
-use super::invoker::on_behalf_of;
+use super::binlog_position::{ExternalSourceGtid, SourceBinlogPosition};
+use super::current_user_rewrite::on_behalf_of;
 use super::session_state::{self, EventFieldCursor};
-use super::stop_reason::ReplicationStopReason;
+use super::stop_reason::ExternalReplicationStopReason;
 use crate::admin::identifier;
 use crate::flavour::Flavour;
-use crate::standby::USER_PREFIX;
+use crate::semi_sync::USER_PREFIX;
 
 /// Binlog event types. Those from 160 on are MariaDB's.
 pub(super) mod kind {
@@ -81,7 +81,7 @@ pub(super) struct BinlogTranslator {
     place: SourceBinlogPosition,
     /// The binlog offset read so far: the end position in the last event that had one.
     read_to: u64,
-    gtid: Option<Gtid>,
+    gtid: Option<ExternalSourceGtid>,
     is_begun: bool,
     /// Whether the current binlog transaction continues until an event ends it. Otherwise it is a single statement.
     is_open: bool,
@@ -125,7 +125,7 @@ impl BinlogTranslator {
     pub(super) fn take(
         &mut self,
         event: &Event,
-    ) -> Result<Vec<ApplierStep>, ReplicationStopReason> {
+    ) -> Result<Vec<ApplierStep>, ExternalReplicationStopReason> {
         check_sum(event)?;
         let header = event.header();
         let fields = EventFieldCursor(event.data());
@@ -202,7 +202,7 @@ impl BinlogTranslator {
                 let number = fields.number(8)?;
                 let domain = fields.number(4)?.try_into().ok()?;
                 let server = event.header().server_id();
-                self.gtid = Some(Gtid::Mariadb {
+                self.gtid = Some(ExternalSourceGtid::Mariadb {
                     domain,
                     server,
                     number,
@@ -211,7 +211,7 @@ impl BinlogTranslator {
             }
             kind::GTID => {
                 let server = fields.bytes(17)?[1..].try_into().ok()?;
-                self.gtid = Some(Gtid::Mysql {
+                self.gtid = Some(ExternalSourceGtid::Mysql {
                     server,
                     number: fields.number(8)?,
                 });
@@ -241,8 +241,10 @@ impl BinlogTranslator {
         self.left_out.clear();
     }
 
-    fn query(&mut self, event: &Event) -> Result<(), ReplicationStopReason> {
-        let query: QueryEvent<'_> = event.read_event().map_err(ReplicationStopReason::damaged)?;
+    fn query(&mut self, event: &Event) -> Result<(), ExternalReplicationStopReason> {
+        let query: QueryEvent<'_> = event
+            .read_event()
+            .map_err(ExternalReplicationStopReason::damaged)?;
         let sql = query.query_raw();
         if begins(sql, &["XA "]) && !self.skips {
             return Err(unsupported("XA transactions"));
@@ -268,7 +270,7 @@ impl BinlogTranslator {
         &mut self,
         event: &Event,
         query: &QueryEvent<'_>,
-    ) -> Result<(), ReplicationStopReason> {
+    ) -> Result<(), ExternalReplicationStopReason> {
         let header = event.header();
         let sql = query.query_raw();
         let session = whole(session_state::session(
@@ -284,7 +286,10 @@ impl BinlogTranslator {
                 "A statement was interrupted half way at the source: {}",
                 first_words(query)
             );
-            return Err(ReplicationStopReason::Lasting(query.error_code(), why));
+            return Err(ExternalReplicationStopReason::Lasting(
+                query.error_code(),
+                why,
+            ));
         }
         // A DDL statement commits implicitly. Check the text too, because `CREATE TABLE … SELECT` is logged inside a transaction.
         if !self.is_open || begins(sql, &["CREATE TABLE", "CREATE OR REPLACE TABLE"]) {
@@ -318,7 +323,7 @@ impl BinlogTranslator {
         Ok(())
     }
 
-    fn map_table(&mut self, event: &Event) -> Result<(), ReplicationStopReason> {
+    fn map_table(&mut self, event: &Event) -> Result<(), ExternalReplicationStopReason> {
         let mut fields = EventFieldCursor(event.data());
         let table = whole(fields.number(TABLE_ID_BYTES as u64))?;
         let _flags = fields.number(2);
@@ -373,14 +378,14 @@ fn first_words(query: &QueryEvent<'_>) -> String {
         .collect()
 }
 
-fn check_sum(event: &Event) -> Result<(), ReplicationStopReason> {
+fn check_sum(event: &Event) -> Result<(), ExternalReplicationStopReason> {
     let footer = event.footer();
     // Do not verify the checksum of the binlog's format description event: the source modifies that event while sending it.
     let is_summed = footer.get_checksum_enabled()
         && footer.get_checksum_alg() == Ok(Some(CRC32))
         && event.header().event_type_raw() != kind::FORMAT;
     if is_summed && event.checksum() != Some(event.calc_checksum(CRC32).to_le_bytes()) {
-        return Err(ReplicationStopReason::damaged(
+        return Err(ExternalReplicationStopReason::damaged(
             "an event has a wrong checksum",
         ));
     }
@@ -415,12 +420,12 @@ fn begins(sql: &[u8], any: &[&str]) -> bool {
     })
 }
 
-fn whole<T>(read: Option<T>) -> Result<T, ReplicationStopReason> {
-    read.ok_or_else(|| ReplicationStopReason::damaged("an event is truncated"))
+fn whole<T>(read: Option<T>) -> Result<T, ExternalReplicationStopReason> {
+    read.ok_or_else(|| ExternalReplicationStopReason::damaged("an event is truncated"))
 }
 
-fn unsupported(what: &str) -> ReplicationStopReason {
-    ReplicationStopReason::fatal(format!(
+fn unsupported(what: &str) -> ExternalReplicationStopReason {
+    ExternalReplicationStopReason::fatal(format!(
         "The source has logged {what}, which cannot be replicated"
     ))
 }

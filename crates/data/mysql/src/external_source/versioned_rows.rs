@@ -16,7 +16,7 @@ use mysql_async::prelude::Queryable;
 use mysql_common::io::ParseBuf;
 
 use super::session_state::EventFieldCursor;
-use super::stop_reason::ReplicationStopReason;
+use super::stop_reason::ExternalReplicationStopReason;
 use super::translate::{HEADER_BYTES, TABLE_ID_BYTES, binlog, kind};
 use crate::{Flavour, MysqlVersion};
 
@@ -46,7 +46,7 @@ impl VersionedRowConverter {
         &mut self,
         session: &mut Conn,
         sql: Vec<u8>,
-    ) -> Result<Vec<u8>, ReplicationStopReason> {
+    ) -> Result<Vec<u8>, ExternalReplicationStopReason> {
         let encoded = sql.strip_prefix(b"BINLOG '").filter(|_| self.is_needed);
         let Some(encoded) = encoded.and_then(|rest| rest.strip_suffix(b"'")) else {
             // It may change a table.
@@ -55,7 +55,7 @@ impl VersionedRowConverter {
         };
         let mut events = STANDARD
             .decode(encoded)
-            .map_err(ReplicationStopReason::damaged)?;
+            .map_err(ExternalReplicationStopReason::damaged)?;
         if memchr::memmem::find(&events, &EARLY_END).is_none() {
             return Ok(sql);
         }
@@ -89,7 +89,7 @@ impl VersionedRowConverter {
         &mut self,
         session: &mut Conn,
         table: &TableMapEvent<'_>,
-    ) -> Result<Option<usize>, ReplicationStopReason> {
+    ) -> Result<Option<usize>, ExternalReplicationStopReason> {
         let name = (
             table.database_name_raw().to_vec(),
             table.table_name_raw().to_vec(),
@@ -112,8 +112,8 @@ impl VersionedRowConverter {
     }
 }
 
-fn unreadable() -> ReplicationStopReason {
-    ReplicationStopReason::fatal(
+fn unreadable() -> ExternalReplicationStopReason {
+    ExternalReplicationStopReason::fatal(
         "The rows of a system-versioned table cannot be converted for this version",
     )
 }

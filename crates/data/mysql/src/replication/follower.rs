@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use mysql_async::Row;
-use quorate_engines::{EngineError, ReceivedTransaction, ReplayWait, millis};
+use quorate_engines::{EngineError, LastRelayLogTransaction, ReplayWaitReason, millis};
 
 use super::cascade_deletes::pass_cascade;
 use super::{mariadb, mysql};
@@ -12,15 +12,15 @@ use crate::REPLICATION_USER;
 use crate::flavour::Flavour;
 use crate::gtid_set::GtidSet;
 use crate::running_server::RunningMysql;
+use crate::semi_sync::standby_user;
 use crate::server::uuid;
-use crate::standby::standby_user;
 
 const POLL_EVERY: Duration = Duration::from_millis(20);
 pub(super) const APPLYING: &str = "apply the relay log";
 
 /// The replication source.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SourceSettings {
+pub struct FollowerSourceSettings {
     /// The address of the replication source.
     pub address: SocketAddr,
     /// The account with which the replica logs in to the source.
@@ -35,11 +35,11 @@ pub struct SourceSettings {
     pub may_have_gaps: bool,
 }
 
-impl SourceSettings {
+impl FollowerSourceSettings {
     /// The settings with which a replica replicates asynchronously from the server at `address`.
     #[must_use]
-    pub fn new(address: SocketAddr) -> SourceSettings {
-        SourceSettings {
+    pub fn new(address: SocketAddr) -> FollowerSourceSettings {
+        FollowerSourceSettings {
             address,
             user: String::from(REPLICATION_USER),
             answers: false,
@@ -52,11 +52,11 @@ impl SourceSettings {
     /// The settings with which a standby replicates semi-synchronously from `address`. `copy` names the standby's incarnation,
     /// which has its own account.
     #[must_use]
-    pub fn of_standby(address: SocketAddr, copy: &str) -> SourceSettings {
-        SourceSettings {
+    pub fn of_standby(address: SocketAddr, copy: &str) -> FollowerSourceSettings {
+        FollowerSourceSettings {
             user: standby_user(copy),
             answers: true,
-            ..SourceSettings::new(address)
+            ..FollowerSourceSettings::new(address)
         }
     }
 }
@@ -81,7 +81,10 @@ impl FollowerStatus {
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-    pub async fn wait(self, server: &RunningMysql) -> Result<Option<ReplayWait>, EngineError> {
+    pub async fn wait(
+        self,
+        server: &RunningMysql,
+    ) -> Result<Option<ReplayWaitReason>, EngineError> {
         // Query the process list: the replica's status shows only the coordinator's state, and not its workers'.
         const WAITS: &str = "SELECT state AS state FROM information_schema.processlist
             WHERE user = 'system user' AND state RLIKE '^Waiting for table.* lock|_DELAY'";
@@ -91,9 +94,9 @@ impl FollowerStatus {
         let rows = server.ask("ask why it lags", WAITS).await?;
         Ok(text(&rows, "state").map(|state| {
             if state.contains("_DELAY") {
-                ReplayWait::Delay
+                ReplayWaitReason::Delay
             } else {
-                ReplayWait::Session
+                ReplayWaitReason::Session
             }
         }))
     }
@@ -129,7 +132,10 @@ pub fn has_damaged_replication_files(error: &EngineError) -> bool {
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-pub async fn follow(server: &RunningMysql, source: &SourceSettings) -> Result<(), EngineError> {
+pub async fn follow(
+    server: &RunningMysql,
+    source: &FollowerSourceSettings,
+) -> Result<(), EngineError> {
     set_source(server, source).await?;
     if server.is_stray() {
         return Ok(());
@@ -141,7 +147,10 @@ pub async fn follow(server: &RunningMysql, source: &SourceSettings) -> Result<()
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-pub async fn set_source(server: &RunningMysql, source: &SourceSettings) -> Result<(), EngineError> {
+pub async fn set_source(
+    server: &RunningMysql,
+    source: &FollowerSourceSettings,
+) -> Result<(), EngineError> {
     match server.flavour() {
         Flavour::Mariadb => mariadb::set_source(server, source).await,
         Flavour::Mysql => mysql::set_source(server, source).await,
@@ -183,7 +192,7 @@ pub async fn keep_applying(server: &RunningMysql) -> Result<Option<FollowerStatu
 /// The last whole transaction that a follower has received from its source; none if it has no source.
 pub(crate) async fn last_received(
     server: &RunningMysql,
-) -> Result<Option<ReceivedTransaction>, EngineError> {
+) -> Result<Option<LastRelayLogTransaction>, EngineError> {
     let rows = server
         .ask("ask what is received", "SHOW REPLICA STATUS")
         .await?;
@@ -198,7 +207,7 @@ pub(crate) async fn last_received(
         Flavour::Mysql => text(&rows, "Retrieved_Gtid_Set")
             .map(|set| GtidSet::parse(&set).last_of(&uuid(source).replace('-', ""))),
     };
-    Ok(number.map(|number| ReceivedTransaction { source, number }))
+    Ok(number.map(|number| LastRelayLogTransaction { source, number }))
 }
 
 /// Starts a follower's receiver again, which some errors end for good. Does nothing while it runs or reconnects.

@@ -6,7 +6,7 @@ use std::path::Path;
 use mysql_async::Row;
 use quorate_engines::{EngineError, blocking};
 
-use super::follower::{APPLYING, FollowerError, FollowerStatus, SourceSettings, text};
+use super::follower::{APPLYING, FollowerError, FollowerSourceSettings, FollowerStatus, text};
 use crate::admin::literal;
 use crate::binlog::{BinlogReader, listed};
 use crate::gtid_domains::{furthest, is_same, transactions_until, within};
@@ -19,11 +19,11 @@ const ALL_READ: &str = "has read all relay log";
 /// Starts replicating from `source`, at the position where the server's own data ends. It may have had another source before.
 pub(super) async fn set_source(
     server: &RunningMysql,
-    source: &SourceSettings,
+    source: &FollowerSourceSettings,
 ) -> Result<(), EngineError> {
     let doing = "follow the writer";
     server.run(doing, "STOP SLAVE").await?;
-    let GtidPositions { logged, noted } = positions(server).await?;
+    let MariadbGtidPositions { logged, noted } = positions(server).await?;
     let is_own = |domain| source.own_ids.iter().any(|id| u64::from(*id) == domain);
     let replicated = within(&logged, |domain| !is_own(domain));
     if !transactions_until(&noted).covers(&transactions_until(&replicated)) {
@@ -58,7 +58,7 @@ pub(super) async fn set_source(
 ///
 /// Reconfiguring replication discards the relay log, which may by then hold the only copy of acknowledged transactions.
 pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> {
-    let Some(status) = SlaveStatus::read(server).await? else {
+    let Some(status) = MariadbReplicaStatusRows::read(server).await? else {
         return Ok(true);
     };
     if status.get("Slave_IO_Running") != "No" {
@@ -98,7 +98,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
 
 /// The relay log file and offset of the first transaction that a follower has received but not applied.
 async fn first_unapplied(server: &RunningMysql) -> Result<Option<(String, u64)>, EngineError> {
-    let GtidPositions { logged, noted } = positions(server).await?;
+    let MariadbGtidPositions { logged, noted } = positions(server).await?;
     let applied = transactions_until(&furthest(&logged, &noted));
     let data = server.paths().data();
     let found = blocking(move || first_in_relay_log(&data, &applied)).await;
@@ -136,7 +136,7 @@ pub(super) async fn reset_replication(server: &RunningMysql) -> Result<(), Engin
 pub(super) async fn follow_state(
     server: &RunningMysql,
 ) -> Result<Option<FollowerStatus>, EngineError> {
-    let Some(status) = SlaveStatus::read(server).await? else {
+    let Some(status) = MariadbReplicaStatusRows::read(server).await? else {
         return Ok(None);
     };
     let errno = |column| {
@@ -159,14 +159,14 @@ pub(super) async fn follow_state(
 }
 
 /// The rows of MariaDB's replication status.
-struct SlaveStatus(Vec<Row>);
+struct MariadbReplicaStatusRows(Vec<Row>);
 
-impl SlaveStatus {
+impl MariadbReplicaStatusRows {
     /// Runs `SHOW SLAVE STATUS` on a MariaDB server. Returns none if replication was never configured.
-    async fn read(server: &RunningMysql) -> Result<Option<SlaveStatus>, EngineError> {
+    async fn read(server: &RunningMysql) -> Result<Option<MariadbReplicaStatusRows>, EngineError> {
         let doing = "query the follower's status";
         let status = server.ask(doing, "SHOW SLAVE STATUS").await?;
-        Ok((!status.is_empty()).then_some(SlaveStatus(status)))
+        Ok((!status.is_empty()).then_some(MariadbReplicaStatusRows(status)))
     }
 
     fn get(&self, column: &str) -> String {
@@ -179,7 +179,7 @@ impl SlaveStatus {
 }
 
 /// A MariaDB server's GTID positions.
-struct GtidPositions {
+struct MariadbGtidPositions {
     /// The position in the server's own binlog. A writer's data matches it.
     logged: String,
     /// The applier's recorded position. It is stale on a writer that once was a follower, and may lag the binlog after a crash
@@ -187,11 +187,11 @@ struct GtidPositions {
     noted: String,
 }
 
-async fn positions(server: &RunningMysql) -> Result<GtidPositions, EngineError> {
+async fn positions(server: &RunningMysql) -> Result<MariadbGtidPositions, EngineError> {
     let query = "SELECT @@GLOBAL.gtid_slave_pos, @@GLOBAL.gtid_binlog_pos";
     let rows = server.ask("query the follower's status", query).await?;
     let of = |variable: &str| text(&rows, variable).unwrap_or_default();
-    Ok(GtidPositions {
+    Ok(MariadbGtidPositions {
         logged: of("@@GLOBAL.gtid_binlog_pos"),
         noted: of("@@GLOBAL.gtid_slave_pos"),
     })

@@ -8,11 +8,11 @@ pub(crate) mod stop_point;
 
 pub(crate) use cascade_deletes::pass_cascade;
 pub use follower::{
-    FollowerError, FollowerStatus, SourceSettings, apply_received, apply_rest, delay_in_force,
-    follow, follow_state, has_damaged_replication_files, keep_applying, reset_replication,
-    resume_receiving, set_source,
+    FollowerError, FollowerSourceSettings, FollowerStatus, apply_received, apply_rest,
+    delay_in_force, follow, follow_state, has_damaged_replication_files, keep_applying,
+    reset_replication, resume_receiving, set_source,
 };
 pub(crate) use follower::{last_received, set_delay, text};
 pub(crate) use mysql::client_tls;
 pub(crate) use mysql::{executed_by, transactions};
-pub use stop_point::{StopPointOutcome, StopPointRun};
+pub use stop_point::{StopPointOutcome, StopPointRequest};

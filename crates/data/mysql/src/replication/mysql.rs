@@ -11,13 +11,13 @@ use mysql_async::{ClientIdentity, Conn, OptsBuilder, Row, SslOpts};
 use quorate_engines::{EngineError, TlsFiles, millis};
 
 use super::cascade_deletes::pass_cascade;
-use super::follower::{APPLYING, FollowerError, FollowerStatus, SourceSettings, text};
+use super::follower::{APPLYING, FollowerError, FollowerSourceSettings, FollowerStatus, text};
 use crate::REPLICATION_USER;
 use crate::admin::literal;
 use crate::error::mysql_error;
 use crate::running_server::RunningMysql;
+use crate::semi_sync::NO_SUCH_THREAD;
 use crate::server::uuid;
-use crate::standby::NO_SUCH_THREAD;
 
 /// Timeout for querying the source's executed GTIDs.
 const ASK_MAX: Duration = Duration::from_secs(5);
@@ -29,7 +29,7 @@ const NOT_THERE_EITHER: u32 = 13114;
 
 pub(super) async fn set_source(
     server: &RunningMysql,
-    source: &SourceSettings,
+    source: &FollowerSourceSettings,
 ) -> Result<(), EngineError> {
     // Safe to reset: the relay log is fully applied, or the replication metadata was copied from another server.
     forget(server, FOLLOWING).await?;
@@ -60,7 +60,10 @@ pub(super) async fn set_source(
 }
 
 /// The transactions that a server has and its source lacks, but for a read replica's own.
-async fn more_than(server: &RunningMysql, source: &SourceSettings) -> Result<String, EngineError> {
+async fn more_than(
+    server: &RunningMysql,
+    source: &FollowerSourceSettings,
+) -> Result<String, EngineError> {
     let mut has = executed_by(source.address, &server.paths().client_tls()).await?;
     for id in &source.own_ids {
         has += &format!(",{}:1-{}", uuid(*id), i64::MAX - 1);
@@ -121,7 +124,7 @@ pub(super) async fn ask_source<T>(
 }
 
 pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> {
-    let Some(status) = ReplicaStatus::read(server).await? else {
+    let Some(status) = MysqlReplicaStatusRows::read(server).await? else {
         return Ok(true);
     };
     if status.get("Replica_IO_Running") != "No" {
@@ -174,7 +177,7 @@ pub(super) async fn follow_state(
             trouble: Some(FollowerError::Receiving(NOT_THERE)),
         }));
     }
-    let Some(status) = ReplicaStatus::read(server).await? else {
+    let Some(status) = MysqlReplicaStatusRows::read(server).await? else {
         return Ok(None);
     };
     let receiving = status.errno("Last_IO_Errno").map(|errno| {
@@ -195,14 +198,14 @@ pub(super) async fn follow_state(
 }
 
 /// The rows of MySQL's replication status.
-struct ReplicaStatus(Vec<Row>);
+struct MysqlReplicaStatusRows(Vec<Row>);
 
-impl ReplicaStatus {
+impl MysqlReplicaStatusRows {
     /// Runs `SHOW REPLICA STATUS`; none if replication was never configured.
-    async fn read(server: &RunningMysql) -> Result<Option<ReplicaStatus>, EngineError> {
+    async fn read(server: &RunningMysql) -> Result<Option<MysqlReplicaStatusRows>, EngineError> {
         let doing = "query the follower's status";
         let status = server.ask(doing, "SHOW REPLICA STATUS").await?;
-        Ok((!status.is_empty()).then_some(ReplicaStatus(status)))
+        Ok((!status.is_empty()).then_some(MysqlReplicaStatusRows(status)))
     }
 
     fn get(&self, column: &str) -> String {

@@ -11,7 +11,7 @@ use mysql_async::BinlogStreamRequest;
 use mysql_async::prelude::Queryable;
 use quorate_engines::EngineError;
 
-use super::follower::{SourceSettings, set_source, text};
+use super::follower::{FollowerSourceSettings, set_source, text};
 use super::mysql::{ask_source, executed_by};
 use crate::admin::literal;
 use crate::binlog::is_between_transactions;
@@ -21,7 +21,7 @@ use crate::gtid_set::GtidSet;
 use crate::procedures::{FOLLOWS, refuse};
 use crate::read_only::UNLOGGED;
 use crate::running_server::RunningMysql;
-use crate::standby::NO_SUCH_TABLE;
+use crate::semi_sync::NO_SUCH_TABLE;
 
 const DOING: &str = "replicate to a stop point";
 const TABLE: &str = "mysql.rds_stop_point";
@@ -142,18 +142,18 @@ impl fmt::Display for StopPointOutcome {
 
 /// A request to run to a stop point, until the node has ended it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StopPointRun {
+pub struct StopPointRequest {
     turn: u64,
     has_begun: bool,
     point: StopPoint,
 }
 
-impl StopPointRun {
+impl StopPointRequest {
     /// The open request on this server, if any.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-    pub async fn read(server: &RunningMysql) -> Result<Option<StopPointRun>, EngineError> {
+    pub async fn read(server: &RunningMysql) -> Result<Option<StopPointRequest>, EngineError> {
         let query = format!(
             "SELECT CAST(turn AS CHAR) AS turn, CAST(has_begun AS CHAR) AS has_begun, file, \
              CAST(position AS CHAR) AS position, gtid FROM {TABLE} WHERE {IS_OPEN}"
@@ -168,11 +168,13 @@ impl StopPointRun {
         let point = position
             .map(|(file, position)| StopPoint::Position { file, position })
             .or(text(&rows, "gtid").map(StopPoint::Gtid));
-        Ok(number("turn").zip(point).map(|(turn, point)| StopPointRun {
-            turn,
-            has_begun: number("has_begun") == Some(1),
-            point,
-        }))
+        Ok(number("turn")
+            .zip(point)
+            .map(|(turn, point)| StopPointRequest {
+                turn,
+                has_begun: number("has_begun") == Some(1),
+                point,
+            }))
     }
 
     /// Whether replication has been started for it.
@@ -188,7 +190,7 @@ impl StopPointRun {
     pub async fn begin(
         &self,
         server: &RunningMysql,
-        source: &SourceSettings,
+        source: &FollowerSourceSettings,
     ) -> Result<Option<StopPointOutcome>, EngineError> {
         if let Some(end) = self.point.check(server, source).await? {
             return Ok(Some(end));
@@ -297,7 +299,7 @@ impl StopPoint {
     async fn check(
         &self,
         server: &RunningMysql,
-        source: &SourceSettings,
+        source: &FollowerSourceSettings,
     ) -> Result<Option<StopPointOutcome>, EngineError> {
         let (address, tls) = (source.address, server.paths().client_tls());
         let (file, position) = match self {

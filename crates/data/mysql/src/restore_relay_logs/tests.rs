@@ -6,7 +6,7 @@ use crate::binlog::{FORMAT, MARIADB_GTID, MARIADB_PREVIOUS, ONE_SEQUENCE, event}
 const ROWS: u8 = 23;
 
 /// Builds a MariaDB binlog file that follows the transaction `before`, with transactions at these seconds.
-fn file(folder: &Path, name: &str, before: u64, seconds: &[u32]) -> BinlogFile {
+fn file(folder: &Path, name: &str, before: u64, seconds: &[u32]) -> ArchivedBinlogFile {
     let mut bytes = [&MAGIC[..], &event(FORMAT, 0, 1, &[0; 100])].concat();
     let list = [&1_u32.to_le_bytes()[..], &[0; 8], &before.to_le_bytes()].concat();
     bytes.extend(event(MARIADB_PREVIOUS, 0, 0, &list));
@@ -16,21 +16,25 @@ fn file(folder: &Path, name: &str, before: u64, seconds: &[u32]) -> BinlogFile {
     }
     let path = folder.join(name);
     fs::write(&path, bytes).unwrap();
-    BinlogFile {
+    ArchivedBinlogFile {
         path,
         early_bytes: 0,
     }
 }
 
 /// The numbers and timestamps of the transactions that a restore replays, onto a backup that has those up to number `has`.
-fn chosen(legs: &[&[BinlogFile]], has: u64, to_ms: Option<u64>) -> io::Result<Vec<(u64, u64)>> {
+fn chosen(
+    legs: &[&[ArchivedBinlogFile]],
+    has: u64,
+    to_ms: Option<u64>,
+) -> io::Result<Vec<(u64, u64)>> {
     let folder = tempfile::tempdir()?;
-    let leg = |files: &&[BinlogFile]| ArchivedBinlog {
+    let leg = |files: &&[ArchivedBinlogFile]| ArchivedPrimaryBinlog {
         files: files.to_vec(),
         is_later: false,
         archived_at: Some(UnixMillis(30_000)),
     };
-    let legs: Vec<ArchivedBinlog> = legs.iter().map(leg).collect();
+    let legs: Vec<ArchivedPrimaryBinlog> = legs.iter().map(leg).collect();
     let mut set = GtidSet::default();
     set.add(ONE_SEQUENCE, (1, has));
     let relay = RestoreRelayLogs::write(

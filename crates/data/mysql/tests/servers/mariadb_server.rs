@@ -5,9 +5,9 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use quorate_engines::ExitKind;
+use quorate_engines::EngineExitKind;
 use quorate_mysql::{
-    MysqlRole, SourceSettings, follow, follow_state, run_migrations, set_master_password,
+    FollowerSourceSettings, MysqlRole, follow, follow_state, run_migrations, set_master_password,
 };
 
 use crate::bed::{READY, ServerFixture};
@@ -65,7 +65,7 @@ async fn the_master_user_has_what_it_may_have_and_parameters_change() {
     assert!(running.settings_taken().await.pending_restart);
     assert_eq!(
         running.process().stop(READY).await.unwrap(),
-        ExitKind::Stopped
+        EngineExitKind::Stopped
     );
 }
 
@@ -162,7 +162,7 @@ async fn a_copy_of_a_killed_writers_files_follows_it_where_they_end() {
     assert_eq!(follow_state(&reading).await.unwrap(), None);
     for _ in 0..2 {
         let address = first.config.listen;
-        follow(&reading, &SourceSettings::new(address))
+        follow(&reading, &FollowerSourceSettings::new(address))
             .await
             .unwrap();
         let since = Instant::now();

@@ -7,7 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use quorate_engines::EngineError;
 use quorate_mysql::{
-    MysqlRole, RunningMysql, SemiSyncRole, SemiSyncStatus, SourceSettings, admit_standby,
+    FollowerSourceSettings, MysqlRole, RunningMysql, SemiSyncRole, SemiSyncStatus, admit_standby,
     apply_rest, commit_once, follow, go_on_alone, listen_to_standby, reset_replication, server_id,
     standby_state, standby_user, wait_for_standby,
 };
@@ -50,7 +50,7 @@ async fn pair() -> SemiSyncPair {
         .unwrap();
     follow(
         &following,
-        &SourceSettings::of_standby(first.config.listen, COPY),
+        &FollowerSourceSettings::of_standby(first.config.listen, COPY),
     )
     .await
     .unwrap();
@@ -204,7 +204,7 @@ async fn a_standby_that_was_killed_still_has_what_it_answered_for() {
     let following = pair.second.start().await;
     follow(
         &following,
-        &SourceSettings::of_standby(pair.first.config.listen, COPY),
+        &FollowerSourceSettings::of_standby(pair.first.config.listen, COPY),
     )
     .await
     .unwrap();
@@ -263,7 +263,7 @@ async fn what_a_dead_writer_alone_had_is_undone_when_it_follows() {
         .unwrap();
     follow(
         &back,
-        &SourceSettings::of_standby(pair.second.config.listen, copy),
+        &FollowerSourceSettings::of_standby(pair.second.config.listen, copy),
     )
     .await
     .unwrap();

@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::process::{Command, Output};
 
-use quorate_engines::supervisor::SupervisorProgram;
-use quorate_engines::{CgroupLimits, EngineAccount};
+use quorate_engines::guard::EngineGuardProgram;
+use quorate_engines::{CgroupLimits, EngineOsAccount};
 use quorate_mysql::{
-    AuroraDriverInfo, BootstrapSettings, Flavour, MysqlConfig, MysqlEnvironment, MysqlPaths,
+    AuroraDriverInfo, Flavour, MysqlConfig, MysqlEnvironment, MysqlInitialAccounts, MysqlPaths,
     MysqlRole, MysqlServer, PasswordHash, RunningMysql, SemiSyncRole, bootstrap, find_mysql,
     install_in_place, password_hash, server_id,
 };
@@ -30,8 +30,8 @@ pub(crate) fn member(bed: &ServerFixture, name: &str, role: MysqlRole) -> TestSe
         install: find_mysql(Flavour::Mariadb, &[])
             .expect("these tests need MariaDB")
             .remove(0),
-        account: EngineAccount::resolve(None).unwrap(),
-        guard: SupervisorProgram::new(harness(), ["guard".into()]),
+        account: EngineOsAccount::resolve(None).unwrap(),
+        guard: EngineGuardProgram::new(harness(), ["guard".into()]),
         modules: bed.root().join("modules"),
     };
     let paths = MysqlPaths::new(&bed.root().join(name), &host.account).unwrap();
@@ -134,7 +134,7 @@ pub(crate) async fn writer(bed: &ServerFixture) -> (TestServer, RunningMysql) {
         .await
         .unwrap();
     let running = member.start().await;
-    let want = BootstrapSettings {
+    let want = MysqlInitialAccounts {
         master_user: String::from("app"),
         master_hash: hash("secret99"),
         follower_subject: String::from("/CN=rdsrepladmin"),

@@ -1,6 +1,6 @@
 //! PostgreSQL's part in blue/green deployments: one publication and one subscription for each database with tables.
 
-mod catalogs;
+mod baseline_catalogs;
 mod replication;
 mod replication_blockers;
 mod schema_baseline;

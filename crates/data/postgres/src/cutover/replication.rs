@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use quorate_engines::{EngineError, SubscriptionSettings};
+use quorate_engines::{BlueGreenReplicationSettings, EngineError};
 
 use super::schema_baseline::BASELINE;
 use super::session::{CutoverSession, RELATIONS, databases, texts};
 use super::triggers;
+use crate::bootstrap_roles::{identifier, literal};
 use crate::conninfo::quote;
-use crate::roles::{identifier, literal};
 use crate::{ADMIN_DATABASE, REPLICATION_ROLE, RunningPostgres, UpstreamSettings};
 
 /// The name of publications and subscriptions, and the prefix of slots.
@@ -74,7 +74,7 @@ pub(super) async fn publish(server: &RunningPostgres) -> Result<(), EngineError>
 
 pub(super) async fn subscribe(
     server: &RunningPostgres,
-    wanted: &SubscriptionSettings<'_>,
+    wanted: &BlueGreenReplicationSettings<'_>,
 ) -> Result<Option<String>, EngineError> {
     let upstream = UpstreamSettings {
         host: wanted.source.ip().to_string(),

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engines::{EngineError, fnv1a};
 
-use super::catalogs::BaselineQueries;
+use super::baseline_catalogs::SchemaBaselineQueries;
 use super::session::{CutoverSession, query_each_database};
 use crate::{ADMIN_DATABASE, RunningPostgres};
 
 pub(super) const BASELINE: &str = "public.blue_green_baseline";
-/// The prefix of the names of [`SchemaReader::definition_digests`] in the baseline.
+/// The prefix of the names of [`SchemaFingerprintReader::definition_digests`] in the baseline.
 const MEANING: &str = "meaning of ";
 /// The name under which a database's large objects count as one.
 const LARGE_OBJECTS: &str = "the large objects";
@@ -17,11 +17,11 @@ const LARGE_OBJECTS: &str = "the large objects";
 /// A database schema's fingerprint: a digest for each object, keyed by the object's description.
 type SchemaFingerprint = BTreeMap<String, String>;
 
-struct SchemaReader<'a> {
+struct SchemaFingerprintReader<'a> {
     server: &'a RunningPostgres,
     admin: &'a CutoverSession,
     master_user: &'a str,
-    coverage: BaselineQueries,
+    coverage: SchemaBaselineQueries,
 }
 
 /// SQL for a list of privileges that is the same after some were granted and revoked. Those are listed, where the defaults were not.
@@ -31,7 +31,7 @@ fn acl(column: &str, kind: &str, owner: &str) -> String {
     )
 }
 
-/// A part of the query of [`SchemaReader::definition_digests`], for one catalog.
+/// A part of the query of [`SchemaFingerprintReader::definition_digests`], for one catalog.
 fn definition_query_for(catalog: &str) -> String {
     let with_acl =
         |column, kind, owner| format!("to_jsonb(r) - '{column}', {}", acl(column, kind, owner));
@@ -52,7 +52,7 @@ fn definition_query_for(catalog: &str) -> String {
     format!(" UNION ALL SELECT tableoid, oid, concat({definition}) FROM {catalog} r {rows}")
 }
 
-impl SchemaReader<'_> {
+impl SchemaFingerprintReader<'_> {
     async fn shared(&self, query: &str) -> Result<SchemaFingerprint, EngineError> {
         let rows = self.admin.rows(query, &[&self.master_user]).await?;
         Ok(rows.iter().map(|row| (row.get(0), row.get(1))).collect())
@@ -95,7 +95,7 @@ impl SchemaReader<'_> {
     /// It reads all definitions, so [`Self::row_digests`] goes first. Large objects are left to [`Self::large_objects`].
     async fn definition_digests(&self) -> Result<SchemaFingerprint, EngineError> {
         let kind = "(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END)::\"char\"";
-        let BaselineQueries {
+        let SchemaBaselineQueries {
             catalogs,
             definitions,
             shared,
@@ -179,14 +179,14 @@ pub(super) async fn changed_objects(
         };
     }
     let is_of_first_release = meant.is_empty();
-    let reader = SchemaReader {
+    let reader = SchemaFingerprintReader {
         server,
         admin,
         master_user,
         coverage: if is_of_first_release {
-            BaselineQueries::of_first_release()
+            SchemaBaselineQueries::of_first_release()
         } else {
-            BaselineQueries::complete(admin).await?
+            SchemaBaselineQueries::complete(admin).await?
         },
     };
     let changed = differences(&stored, &reader.row_digests().await?);
@@ -207,11 +207,11 @@ pub(super) async fn record_baseline(
     master_user: &str,
 ) -> Result<(), EngineError> {
     let admin = &CutoverSession::open(server, ADMIN_DATABASE).await?;
-    let reader = SchemaReader {
+    let reader = SchemaFingerprintReader {
         server,
         admin,
         master_user,
-        coverage: BaselineQueries::complete(admin).await?,
+        coverage: SchemaBaselineQueries::complete(admin).await?,
     };
     let stored = reader.row_digests().await?;
     let meant = reader.definition_digests().await?.into_iter();

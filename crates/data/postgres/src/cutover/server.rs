@@ -2,14 +2,14 @@
 
 use async_trait::async_trait;
 use quorate_engines::{
-    Cutover, CutoverLogPosition, EngineError, PendingChecksum, SequenceValue, SubscriptionSettings,
-    TableSpec, WalPosition,
+    BlueGreenReplicationSettings, CutoverLogPosition, CutoverOperations, CutoverSequenceValue,
+    CutoverTable, EngineError, PendingTableChecksum, WalPosition,
 };
 
 use super::session::{CutoverSession, DOING, texts};
 use super::{replication, replication_blockers, schema_baseline, tables};
+use crate::bootstrap_roles::{identifier, literal};
 use crate::config::CLOSED;
-use crate::roles::{identifier, literal};
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE, RunningPostgres};
 
 fn parse(position: &CutoverLogPosition) -> Result<WalPosition, EngineError> {
@@ -20,7 +20,7 @@ fn parse(position: &CutoverLogPosition) -> Result<WalPosition, EngineError> {
 }
 
 #[async_trait]
-impl Cutover for RunningPostgres {
+impl CutoverOperations for RunningPostgres {
     async fn position(&self) -> Result<CutoverLogPosition, EngineError> {
         let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text";
         Ok(CutoverLogPosition(
@@ -75,7 +75,7 @@ impl Cutover for RunningPostgres {
 
     async fn subscribe(
         &self,
-        subscription: &SubscriptionSettings<'_>,
+        subscription: &BlueGreenReplicationSettings<'_>,
     ) -> Result<Option<String>, EngineError> {
         replication::subscribe(self, subscription).await
     }
@@ -99,23 +99,26 @@ impl Cutover for RunningPostgres {
         Ok(is_closed && texts(&admin, &end).await?.is_empty())
     }
 
-    async fn tables(&self) -> Result<Vec<TableSpec>, EngineError> {
+    async fn tables(&self) -> Result<Vec<CutoverTable>, EngineError> {
         tables::list(self).await
     }
 
-    async fn hold_writes(&self, table: &TableSpec) -> Result<Option<Box<dyn Send>>, EngineError> {
+    async fn hold_writes(
+        &self,
+        table: &CutoverTable,
+    ) -> Result<Option<Box<dyn Send>>, EngineError> {
         tables::hold_writes(self, table).await
     }
 
-    async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError> {
+    async fn snapshot(&self, table: &CutoverTable) -> Result<PendingTableChecksum, EngineError> {
         tables::snapshot(self, table).await
     }
 
-    async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError> {
+    async fn refresh(&self, view: &CutoverTable) -> Result<(), EngineError> {
         tables::refresh(self, view).await
     }
 
-    async fn refreshed_views(&self) -> Result<Vec<TableSpec>, EngineError> {
+    async fn refreshed_views(&self) -> Result<Vec<CutoverTable>, EngineError> {
         tables::refreshed_views(self).await
     }
 
@@ -139,11 +142,11 @@ impl Cutover for RunningPostgres {
             .await
     }
 
-    async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {
+    async fn sequences(&self) -> Result<Vec<CutoverSequenceValue>, EngineError> {
         tables::sequences(self).await
     }
 
-    async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError> {
+    async fn complete(&self, sequences: &[CutoverSequenceValue]) -> Result<(), EngineError> {
         tables::set_sequences(self, sequences).await?;
         self.barrier().await.map(drop)
     }

@@ -1,26 +1,28 @@
 //! Tables and sequences, read on the blue side and checked or set on the green one.
 
 use futures_util::future::try_join_all;
-use quorate_engines::{EngineError, PendingChecksum, SequenceValue, TableKind, TableSpec};
+use quorate_engines::{
+    CutoverSequenceValue, CutoverTable, CutoverTableKind, EngineError, PendingTableChecksum,
+};
 use tokio_postgres::error::SqlState;
 
 use super::session::{CutoverSession, DOING, RELATIONS, databases, query_each_database};
 use crate::RunningPostgres;
+use crate::bootstrap_roles::literal;
 use crate::error::sql_error;
-use crate::roles::literal;
 use crate::table_checksums::SESSION;
 
-fn view_kind(is_populated: bool) -> TableKind {
+fn view_kind(is_populated: bool) -> CutoverTableKind {
     if is_populated {
-        TableKind::MaterializedView
+        CutoverTableKind::MaterializedView
     } else {
-        TableKind::UnpopulatedView
+        CutoverTableKind::UnpopulatedView
     }
 }
 
 /// Lists the users' tables. Materialized views come last, in the order of their creation: one may read another. So
 /// those without data come after the others.
-pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, EngineError> {
+pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<CutoverTable>, EngineError> {
     let sql = format!(
         "SELECT c.oid::regclass::text, ARRAY(SELECT quote_ident(attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum),
             coalesce(pg_table_size(c.oid), 0), relkind = 'm', relispopulated
@@ -32,7 +34,7 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, Eng
             .await?
             .rows(&sql, &[])
             .await?;
-        tables.extend(rows.iter().map(|row| TableSpec {
+        tables.extend(rows.iter().map(|row| CutoverTable {
             database: database.clone(),
             name: row.get(0),
             columns: row.get(1),
@@ -40,7 +42,7 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, Eng
             kind: if row.get(3) {
                 view_kind(row.get(4))
             } else {
-                TableKind::Transactional
+                CutoverTableKind::Transactional
             },
         }));
     }
@@ -51,7 +53,7 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, Eng
 /// check, and our short `deadlock_timeout` cancels a blocking autovacuum.
 pub(super) async fn hold_writes(
     server: &RunningPostgres,
-    table: &TableSpec,
+    table: &CutoverTable,
 ) -> Result<Option<Box<dyn Send>>, EngineError> {
     let session = CutoverSession::open(server, &table.database).await?;
     let lock = format!(
@@ -75,8 +77,8 @@ pub(super) async fn hold_writes(
 
 pub(super) async fn snapshot(
     server: &RunningPostgres,
-    table: &TableSpec,
-) -> Result<PendingChecksum, EngineError> {
+    table: &CutoverTable,
+) -> Result<PendingTableChecksum, EngineError> {
     let session = CutoverSession::open(server, &table.database).await?;
     let name = &table.name;
     let unpopulated = "SELECT FROM pg_class WHERE oid = $1::text::regclass AND NOT relispopulated";
@@ -104,9 +106,12 @@ pub(super) async fn snapshot(
 
 /// Refreshes a materialized view under the default search path, which its functions may need. That is safe, since the query runs
 /// as the view's owner.
-pub(super) async fn refresh(server: &RunningPostgres, view: &TableSpec) -> Result<(), EngineError> {
+pub(super) async fn refresh(
+    server: &RunningPostgres,
+    view: &CutoverTable,
+) -> Result<(), EngineError> {
     let session = CutoverSession::open(server, &view.database).await?;
-    let data = if view.kind == TableKind::UnpopulatedView {
+    let data = if view.kind == CutoverTableKind::UnpopulatedView {
         "NO DATA"
     } else {
         "DATA"
@@ -118,7 +123,7 @@ pub(super) async fn refresh(server: &RunningPostgres, view: &TableSpec) -> Resul
 /// session's counts arrive when it ends, at the latest.
 pub(super) async fn refreshed_views(
     server: &RunningPostgres,
-) -> Result<Vec<TableSpec>, EngineError> {
+) -> Result<Vec<CutoverTable>, EngineError> {
     let sql = format!(
         "SELECT c.oid::regclass::text, concat((relfilenode, pg_stat_get_tuples_inserted(c.oid), pg_stat_get_tuples_deleted(c.oid),
             CASE WHEN NOT current_setting('track_counts')::bool THEN random() END)), relispopulated
@@ -130,7 +135,7 @@ pub(super) async fn refreshed_views(
         for row in rows {
             let (name, version): (String, String) = (row.get(0), row.get(1));
             if known.insert((database.clone(), name.clone()), version.clone()) != Some(version) {
-                views.push(TableSpec {
+                views.push(CutoverTable {
                     database: database.clone(),
                     name,
                     columns: Vec::new(),
@@ -143,7 +148,9 @@ pub(super) async fn refreshed_views(
     Ok(views)
 }
 
-pub(super) async fn sequences(server: &RunningPostgres) -> Result<Vec<SequenceValue>, EngineError> {
+pub(super) async fn sequences(
+    server: &RunningPostgres,
+) -> Result<Vec<CutoverSequenceValue>, EngineError> {
     let mut values = Vec::new();
     for database in &databases(server).await? {
         let session = &CutoverSession::open(server, database).await?;
@@ -153,7 +160,7 @@ pub(super) async fn sequences(server: &RunningPostgres) -> Result<Vec<SequenceVa
                 .query_one(&format!("SELECT last_value, is_called FROM {name}"), &[])
                 .await
                 .map_err(sql_error(DOING))?;
-            Ok::<_, EngineError>(SequenceValue {
+            Ok::<_, EngineError>(CutoverSequenceValue {
                 database: database.clone(),
                 name,
                 value: row.get(0),
@@ -172,7 +179,7 @@ pub(super) async fn sequences(server: &RunningPostgres) -> Result<Vec<SequenceVa
 
 pub(super) async fn set_sequences(
     server: &RunningPostgres,
-    sequences: &[SequenceValue],
+    sequences: &[CutoverSequenceValue],
 ) -> Result<(), EngineError> {
     for of_database in sequences.chunk_by(|a, b| a.database == b.database) {
         let session = CutoverSession::open(server, &of_database[0].database).await?;

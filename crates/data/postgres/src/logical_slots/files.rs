@@ -10,8 +10,8 @@ use quorate_engines::{
     EngineError, MemberMarker, MemberPaths, MemberRole, TimelineId, WalPosition, durable_files,
 };
 
-use super::record::DecodingSnapshotFile;
 use super::retention_slots::LOG_HOLD;
+use super::saved_slots::DecodingSnapshotFile;
 use crate::timelines::{TimelineHistory, history_file};
 
 /// The default WAL segment size of `initdb`.
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn the_file_of_an_earlier_timeline_does_not_stand_for_the_one_in_which_it_was_left() {
         let root = tempfile::tempdir().unwrap();
-        let account = quorate_engines::EngineAccount::resolve(None).unwrap();
+        let account = quorate_engines::EngineOsAccount::resolve(None).unwrap();
         let paths = MemberPaths::new(root.path(), &account).unwrap();
         let log = paths.data().join("pg_wal");
         fs::create_dir_all(&log).unwrap();

@@ -9,13 +9,13 @@
 //! - A logical slot is recreated only if its WAL, files and catalog rows are all available. Otherwise it is reported as lost.
 
 mod files;
-mod record;
 mod recorder;
 mod retention;
 mod retention_slots;
+mod saved_slots;
 mod takeover;
 
 pub(crate) use files::{any_logical_slot, remove_log_hold, remove_stale_slots};
 pub use recorder::SlotRecorder;
-pub use retention::SlotRetention;
+pub use retention::StandbyWalRetention;
 pub use takeover::{LostSlot, SlotTakeover, SlotTakeoverOutcome};

@@ -9,8 +9,8 @@ use quorate_engines::EngineError;
 use tokio_postgres::{Client, Row};
 
 use super::files::{first_snapshot, mappings_from};
-use super::record::{RecordedSlot, SlotFailoverState, SlotRecord, copies};
 use super::retention_slots::{LOG_HOLD, Xid, held_catalog, hold_catalog, hold_log, logs_logically};
+use super::saved_slots::{SavedLogicalSlot, SavedLogicalSlots, SlotFailoverState, copies};
 use crate::running_server::RunningPostgres;
 use crate::status_queries::{ask, get, position};
 
@@ -32,7 +32,7 @@ pub struct SlotRecorder {
 
 #[derive(Debug)]
 struct LastSavedSlots {
-    record: Option<SlotRecord>,
+    record: Option<SavedLogicalSlots>,
     compared_at: Instant,
 }
 
@@ -84,7 +84,7 @@ impl SlotRecorder {
         author: Option<&str>,
     ) -> Result<(), EngineError> {
         let record = match author {
-            Some(author) => Some(SlotRecord {
+            Some(author) => Some(SavedLogicalSlots {
                 author: author.to_owned(),
                 slots: capture(server, admin).await?,
             }),
@@ -98,7 +98,7 @@ impl SlotRecorder {
         {
             match &record {
                 Some(record) => record.write(admin).await?,
-                None => SlotRecord::remove(admin).await?,
+                None => SavedLogicalSlots::remove(admin).await?,
             }
         }
         // Advance the slot that retains catalog rows only after the record of logical slots is committed, so that `VACUUM`'s
@@ -133,7 +133,7 @@ fn take_request(server: &RunningPostgres) -> io::Result<Option<PathBuf>> {
     }
 }
 
-fn oldest_xmin(slots: &[RecordedSlot]) -> Option<Xid> {
+fn oldest_xmin(slots: &[SavedLogicalSlot]) -> Option<Xid> {
     copies(slots)
         .map(|copy| copy.catalog_xmin)
         .reduce(Xid::older)
@@ -146,7 +146,7 @@ fn oldest_xmin(slots: &[RecordedSlot]) -> Option<Xid> {
 async fn capture(
     server: &RunningPostgres,
     admin: &Client,
-) -> Result<Vec<RecordedSlot>, EngineError> {
+) -> Result<Vec<SavedLogicalSlot>, EngineError> {
     let mut seen = list(admin).await?;
     if !server.guards_commits() {
         return Ok(given_up(seen, "the primary ran without Quorate's module"));
@@ -174,11 +174,11 @@ async fn capture(
     })
 }
 
-fn starting_points(slots: &[RecordedSlot]) -> impl Iterator<Item = impl PartialEq> {
+fn starting_points(slots: &[SavedLogicalSlot]) -> impl Iterator<Item = impl PartialEq> {
     copies(slots).map(|copy| (copy.catalog_xmin, copy.restart, &copy.state))
 }
 
-fn given_up(mut slots: Vec<RecordedSlot>, why: &str) -> Vec<RecordedSlot> {
+fn given_up(mut slots: Vec<SavedLogicalSlot>, why: &str) -> Vec<SavedLogicalSlot> {
     for slot in &mut slots {
         slot.copy = Err(why.to_owned());
     }
@@ -187,8 +187,8 @@ fn given_up(mut slots: Vec<RecordedSlot>, why: &str) -> Vec<RecordedSlot> {
 
 fn with_files(
     server: &RunningPostgres,
-    mut slots: Vec<RecordedSlot>,
-) -> Result<Vec<RecordedSlot>, EngineError> {
+    mut slots: Vec<SavedLogicalSlot>,
+) -> Result<Vec<SavedLogicalSlot>, EngineError> {
     for copy in slots.iter_mut().filter_map(|slot| slot.copy.as_mut().ok()) {
         copy.snapshot = first_snapshot(server.paths(), &(copy.restart..=copy.confirmed))?;
         copy.mappings = mappings_from(server.paths(), copy.restart)?;
@@ -198,7 +198,7 @@ fn with_files(
 
 /// Lists the logical slots, without their files. One that is still being created has confirmed nothing; one that is being dropped
 /// has no state.
-async fn list(admin: &Client) -> Result<Vec<RecordedSlot>, EngineError> {
+async fn list(admin: &Client) -> Result<Vec<SavedLogicalSlot>, EngineError> {
     const QUERY: &str = "
         SELECT slot_name::text, datoid, catalog_xmin::text::oid, restart_lsn::text, confirmed_flush_lsn::text,
                encode(state, 'hex'), wal_status IS NOT DISTINCT FROM 'lost'
@@ -210,7 +210,7 @@ async fn list(admin: &Client) -> Result<Vec<RecordedSlot>, EngineError> {
     rows.iter().map(slot_of).collect()
 }
 
-fn slot_of(row: &Row) -> Result<RecordedSlot, EngineError> {
+fn slot_of(row: &Row) -> Result<SavedLogicalSlot, EngineError> {
     let is_lost: bool = get(row, 6)?;
     let copy = match (get(row, 2)?, position(row, 3)?, position(row, 4)?) {
         (Some(catalog_xmin), Some(restart), Some(confirmed)) if !is_lost => Ok(SlotFailoverState {
@@ -225,5 +225,5 @@ fn slot_of(row: &Row) -> Result<RecordedSlot, EngineError> {
         _ => Err(String::from("the primary had already invalidated it")),
     };
     let name = get(row, 0)?;
-    Ok(RecordedSlot { name, copy })
+    Ok(SavedLogicalSlot { name, copy })
 }

@@ -5,13 +5,13 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use quorate_engines::{EngineAccount, EngineError, WalPosition, durable_files};
+use quorate_engines::{EngineError, EngineOsAccount, WalPosition, durable_files};
 use tokio::task::JoinSet;
 use tokio_postgres::Client;
 
 use super::files::{missing_segments, segment_start, slot_folder};
-use super::record::SlotRecord;
 use super::retention_slots::{LOG_HOLD, hold_log, logs_logically};
+use super::saved_slots::SavedLogicalSlots;
 use crate::backup_stream::open_session;
 use crate::conninfo::UpstreamSettings;
 use crate::error::sql_error;
@@ -25,13 +25,13 @@ const FILE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Retains and fetches the WAL that a standby needs to take over its primary's logical slots. Dropping it ends a running fetch.
 #[derive(Debug, Default)]
-pub struct SlotRetention {
+pub struct StandbyWalRetention {
     /// The WAL fetch in progress, if any. It runs in the background, so that a hung primary cannot delay a promotion.
     fetch: JoinSet<Result<(), EngineError>>,
     fetched_at: Option<Instant>,
 }
 
-impl SlotRetention {
+impl StandbyWalRetention {
     /// Makes the standby retain, and if necessary fetch, the WAL that its primary's saved logical slots need.
     ///
     /// # Errors
@@ -45,7 +45,7 @@ impl SlotRetention {
         if !server.guards_commits() || !logs_logically(&admin).await? {
             return hold_log(&admin, None).await;
         }
-        let needed = SlotRecord::read(&admin)
+        let needed = SavedLogicalSlots::read(&admin)
             .await?
             .and_then(|record| record.restart());
         hold_log(&admin, needed).await?;
@@ -86,7 +86,7 @@ async fn fetch(
     upstream: UpstreamSettings,
     missing: Vec<String>,
     folder: PathBuf,
-    account: EngineAccount,
+    account: EngineOsAccount,
 ) -> Result<(), EngineError> {
     const DOING: &str = "fetch older log for logical slots";
     const READ: &str = "SELECT pg_catalog.pg_read_binary_file('pg_wal/' || $1::text)";

@@ -5,7 +5,7 @@ use quorate_engines::{EngineError, WalPosition};
 use serde::{Deserialize, Serialize};
 use tokio_postgres::Client;
 
-use crate::roles::run;
+use crate::bootstrap_roles::run;
 use crate::status_queries::{ask, drop_slot, get, slots};
 
 /// The primary's replication slot that keeps `VACUUM` from removing the catalog rows that users' logical slots need after a

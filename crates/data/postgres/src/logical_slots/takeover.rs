@@ -6,10 +6,10 @@ use quorate_engines::{EngineError, durable_files};
 use tokio_postgres::Client;
 
 use super::files::{mappings_from, missing_segments, slot_folder, snapshots};
-use super::record::{SlotFailoverState, SlotRecord};
 use super::retention_slots::{CATALOG_HOLD, Xid, hold_catalog, hold_log, logs_logically};
+use super::saved_slots::{SavedLogicalSlots, SlotFailoverState};
+use crate::bootstrap_roles::run;
 use crate::error::sql_error;
-use crate::roles::run;
 use crate::running_server::RunningPostgres;
 use crate::status_queries::{ask, drop_slot, get, position, server_state};
 
@@ -65,7 +65,7 @@ impl SlotTakeover {
         author: &str,
     ) -> Result<SlotTakeoverOutcome, EngineError> {
         let admin = server.admin().await?;
-        let record = match SlotRecord::read(&admin).await {
+        let record = match SavedLogicalSlots::read(&admin).await {
             // Give up if the logical slots' saved state is unparsable: a retry would fail too, and the instance must come up.
             Err(error @ EngineError::Unexpected { .. }) => {
                 tracing::warn!(%error, "the record of logical slots is unreadable");
@@ -119,7 +119,7 @@ async fn hold_everything(server: &RunningPostgres) -> Result<Option<&'static str
         let is_held = slot_folder(server.paths(), CATALOG_HOLD).exists();
         return Ok((!is_held).then_some("the new primary has not kept its catalog rows"));
     }
-    let recorded = SlotRecord::read(&admin)
+    let recorded = SavedLogicalSlots::read(&admin)
         .await?
         .and_then(|record| record.restart());
     hold_log(

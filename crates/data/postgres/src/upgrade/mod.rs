@@ -8,9 +8,9 @@
 mod failure_reason;
 mod object_inventory;
 mod old_programs;
-mod roles;
+mod post_upgrade;
 mod subscriptions;
 mod tool;
 
-pub use roles::{analyze, renew_roles};
+pub use post_upgrade::{analyze, renew_roles};
 pub use tool::PostgresUpgrade;

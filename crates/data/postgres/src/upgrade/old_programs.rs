@@ -13,9 +13,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::{EngineAccount, EngineError, MountView, durable_files};
+use quorate_engines::{EngineError, EngineMountSpec, EngineOsAccount, durable_files};
 
-use crate::discover::PostgresInstall;
+use crate::installations::PostgresInstall;
 
 /// The old version's programs that `pg_upgrade` runs, apart from `pg_ctl`.
 const PROGRAMS: [&str; 3] = ["postgres", "pg_controldata", "pg_resetwal"];
@@ -25,7 +25,7 @@ const LIBRARIES: [&str; 5] = ["/usr/local/lib", "/usr/lib", "/usr/lib64", "/lib"
 /// The folder in which `pg_upgrade` finds the old version's executables, and the mounts that it needs to run them.
 pub(super) struct OldVersionBinaries {
     pub(super) bin: PathBuf,
-    pub(super) view: MountView,
+    pub(super) view: EngineMountSpec,
 }
 
 impl OldVersionBinaries {
@@ -35,7 +35,7 @@ impl OldVersionBinaries {
         old: &PostgresInstall,
         new: &PostgresInstall,
         place: &Path,
-        account: &EngineAccount,
+        account: &EngineOsAccount,
         visible: &[&Path],
     ) -> Result<OldVersionBinaries, EngineError> {
         let earlier = place.join("earlier");
@@ -127,7 +127,7 @@ fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))
 }
 
-fn write_program(path: &Path, bytes: &[u8], account: &EngineAccount) -> io::Result<()> {
+fn write_program(path: &Path, bytes: &[u8], account: &EngineOsAccount) -> io::Result<()> {
     durable_files::write_atomically(path, bytes, 0o500, account)
 }
 
@@ -160,7 +160,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::discover::find_postgres;
+    use crate::installations::find_postgres;
 
     #[test]
     fn a_program_names_its_loader() {
@@ -177,7 +177,7 @@ mod tests {
         let loader = DynamicLoader::of(&found[0], Path::new("/")).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let script = folder.path().join("it's postgres");
-        let account = EngineAccount::resolve(None).unwrap();
+        let account = EngineOsAccount::resolve(None).unwrap();
         let text = loader.script(&found[0].program("postgres"));
         write_program(&script, text.as_bytes(), &account).unwrap();
         let said = std::process::Command::new("/bin/sh")

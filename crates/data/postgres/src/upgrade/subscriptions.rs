@@ -4,8 +4,8 @@
 use quorate_engines::EngineError;
 
 use crate::admin::CommitWaitMode;
+use crate::bootstrap_roles::run;
 use crate::error::sql_error;
-use crate::roles::run;
 use crate::running_server::RunningPostgres;
 
 const DOING: &str = "carry the subscriptions over";
@@ -29,11 +29,13 @@ const STATES: &str = "
 const DATABASES: &str = "SELECT datname::text FROM pg_database WHERE datallowconn AND oid IN (SELECT subdbid FROM pg_subscription)";
 
 /// The state of a server's subscriptions: databases, each with SQL to run in it.
-pub(super) struct Subscriptions(Vec<(String, String)>);
+pub(super) struct SubscriptionRestoreSql(Vec<(String, String)>);
 
-impl Subscriptions {
+impl SubscriptionRestoreSql {
     /// Fails for a subscription that is in the middle of copying a table, as `pg_upgrade` does from 17 on.
-    pub(super) async fn read(server: &RunningPostgres) -> Result<Subscriptions, EngineError> {
+    pub(super) async fn read(
+        server: &RunningPostgres,
+    ) -> Result<SubscriptionRestoreSql, EngineError> {
         let databases = server.admin().await?.query(DATABASES, &[]).await;
         let mut states = Vec::new();
         for database in databases.map_err(sql_error(DOING))? {
@@ -54,7 +56,7 @@ impl Subscriptions {
                 states.push((row.get(0), row.get(1)));
             }
         }
-        Ok(Subscriptions(states))
+        Ok(SubscriptionRestoreSql(states))
     }
 
     /// Gives the upgraded copy that state. Its server must run no subscription.

@@ -5,21 +5,21 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_engines::logins::TokenLoginMode;
-use quorate_engines::supervisor::{SupervisedCommand, SupervisorExit};
+use quorate_engines::guard::{GuardedCommand, GuardedEngineExit};
+use quorate_engines::token_logins::TokenLoginMode;
 use quorate_engines::{
-    CgroupLimits, EngineError, LogTail, MemberPaths, NO_SPACE, StopMode, stray_processes,
+    CgroupLimits, EngineError, EngineStartupLog, MemberPaths, NO_SPACE, StopMode, stray_processes,
 };
 
 use super::failure_reason;
 use super::object_inventory::{confirm_census, take_census};
 use super::old_programs::OldVersionBinaries;
-use super::subscriptions::{KEPT_SINCE, Subscriptions};
+use super::subscriptions::{KEPT_SINCE, SubscriptionRestoreSql};
 use crate::admin::CommitWaitMode;
+use crate::bootstrap_roles::{identifier, run};
 use crate::config::{PRELOAD, PostgresConfig};
 use crate::error::sql_error;
 use crate::preload_modules::PreloadModulePaths;
-use crate::roles::{identifier, run};
 use crate::running_server::RunningPostgres;
 use crate::server::{PostgresEnvironment, PostgresServer};
 use crate::tools::PostgresTools;
@@ -105,7 +105,7 @@ impl PostgresUpgrade {
     /// [`EngineError::Tool`] says why the data cannot be upgraded.
     pub async fn check(&self, server: &RunningPostgres) -> Result<(), EngineError> {
         refuse_logical_slots(server).await?;
-        Subscriptions::read(server).await?;
+        SubscriptionRestoreSql::read(server).await?;
         self.run(&self.place, |old| self.pg_upgrade(old, &["--check"]))
             .await?;
         // Also rehearse restoring the schema: `pg_upgrade --check` misses errors that only appear then.
@@ -132,7 +132,7 @@ impl PostgresUpgrade {
         };
         let old = start_privately(&self.old, &self.paths, config.clone()).await?;
         let census = take_census(&old).await;
-        let subscriptions = Subscriptions::read(&old).await;
+        let subscriptions = SubscriptionRestoreSql::read(&old).await;
         let had_default_database = has_default_database(&old).await;
         // Also after a failure: a crash would empty the unlogged tables.
         old.stop(StopMode::Fast, PRIVATE_WAIT).await?;
@@ -236,8 +236,8 @@ impl PostgresUpgrade {
         command.extend(tool(&programs.bin));
         stray_processes::wait_unlocked(locked.folder(), &locked.data()).await?;
         let log = place.root().join("log/pg_upgrade.log");
-        let (output, tail) = LogTail::open(&log, account)?;
-        let guarded = SupervisedCommand {
+        let (output, tail) = EngineStartupLog::open(&log, account)?;
+        let guarded = GuardedCommand {
             guard: &self.new.guard,
             account,
             command,
@@ -251,12 +251,12 @@ impl PostgresUpgrade {
         let guarded = guarded.spawn().await;
         let guarded = guarded.map_err(EngineError::io("start the guard of pg_upgrade"))?;
         match guarded.wait().await {
-            SupervisorExit::Ended(0) => Ok(()),
+            GuardedEngineExit::Ended(0) => Ok(()),
             exit => Err(self.failure(exit, &tail.read())),
         }
     }
 
-    fn failure(&self, exit: SupervisorExit, said: &str) -> EngineError {
+    fn failure(&self, exit: GuardedEngineExit, said: &str) -> EngineError {
         if said.contains(NO_SPACE) {
             return EngineError::NoSpace {
                 data: self.place.data(),

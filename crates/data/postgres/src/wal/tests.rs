@@ -59,7 +59,7 @@ impl SyntheticWal {
         at
     }
 
-    fn survey(&self, second: u64) -> WalScanResult {
+    fn survey(&self, second: u64) -> RestoreTargetWalScan {
         let to = Some(UnixMillis(YEAR_2000_MS + second * 1_000));
         self.read(|wal, backup| wal.survey(backup, to))
     }

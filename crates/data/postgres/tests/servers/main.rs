@@ -10,7 +10,7 @@ mod support;
 
 mod checksums;
 mod commit_guard;
+mod guard;
 mod master_user;
 mod postgres_server;
 mod replication;
-mod supervisor;

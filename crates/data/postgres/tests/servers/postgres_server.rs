@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_engines::{EngineError, ExitKind, StopMode};
+use quorate_engines::{EngineError, EngineExitKind, StopMode};
 use quorate_postgres::{bootstrap, describe_settings, pending_restart, server_state};
 
 use crate::bed::READY;
@@ -63,7 +63,7 @@ async fn the_master_user_comes_in_with_scram_over_tls_and_is_no_superuser() {
     assert!(state.flush.is_some());
     assert_eq!(
         running.stop(StopMode::Fast, READY).await.unwrap(),
-        ExitKind::Stopped
+        EngineExitKind::Stopped
     );
     assert!(processes_in(&member.paths.data()).is_empty());
     assert!(member.tools.controldata().await.unwrap().shut_down());
@@ -101,7 +101,7 @@ async fn a_server_reloads_stops_at_once_recovers_and_refuses_a_second_one() {
     stdout(&member.psql(&bed.ca(), "CREATE TABLE kept AS SELECT 42 AS answer"));
     assert_eq!(
         running.stop(StopMode::Immediate, READY).await.unwrap(),
-        ExitKind::Stopped
+        EngineExitKind::Stopped
     );
     let running = member
         .server
@@ -112,7 +112,7 @@ async fn a_server_reloads_stops_at_once_recovers_and_refuses_a_second_one() {
         stdout(&member.psql(&bed.ca(), "SELECT answer FROM kept")),
         "42"
     );
-    assert_eq!(running.process().kill().await, ExitKind::Killed);
+    assert_eq!(running.process().kill().await, EngineExitKind::Killed);
     assert!(processes_in(&member.paths.data()).is_empty());
 
     // A port that another program holds gives its own error.

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_disposal::DisposalReason;
-use quorate_engines::{EngineError, ReplayWait, StopMode, TimelineId};
+use quorate_engines::{EngineError, ReplayWaitReason, StopMode, TimelineId};
 use quorate_postgres::{
-    CancelOutcome, FollowerLag, RewindOutcome, RunningPostgres, create_slot, drop_slot,
+    CancelRequestOutcome, FollowerLag, RewindOutcome, RunningPostgres, create_slot, drop_slot,
     replication_peers, server_state, slots, sync_waiters,
 };
 
@@ -90,7 +90,7 @@ async fn a_commit_waits_while_the_standby_hangs(
     }
     assert_eq!(
         primary.deliver_cancel(&packet).await.unwrap(),
-        CancelOutcome::Dropped
+        CancelRequestOutcome::Dropped
     );
     second.signal_all(nix::sys::signal::Signal::SIGCONT);
     stdout(&writer.await.unwrap());
@@ -199,7 +199,7 @@ async fn a_copy_without_a_certificate_or_source_leaves_nothing_that_looks_whole(
     }
     assert_eq!(
         second.paths.data_state(),
-        quorate_engines::DataState::Missing
+        quorate_engines::DataFolderState::Missing
     );
     let rewind = first
         .tools
@@ -210,7 +210,10 @@ async fn a_copy_without_a_certificate_or_source_leaves_nothing_that_looks_whole(
         )
         .await;
     assert!(matches!(rewind, Err(EngineError::Sql { .. })), "{rewind:?}");
-    assert_eq!(first.paths.data_state(), quorate_engines::DataState::Whole);
+    assert_eq!(
+        first.paths.data_state(),
+        quorate_engines::DataFolderState::Whole
+    );
 }
 
 async fn lag_when(follower: &RunningPostgres, fits: impl Fn(&FollowerLag) -> bool) -> FollowerLag {
@@ -249,7 +252,7 @@ async fn a_lag_names_its_delay_and_leaves_out_the_idle_time_before_it() {
     // Keep inserting, because a commit may be replayed before the standby has reloaded its delay setting.
     let lag = lag_when(&follower, |lag| {
         stdout(&first.psql(&bed.ca(), "INSERT INTO t VALUES (1)"));
-        lag.wait == Some(ReplayWait::Delay) && lag.ms > Some(0)
+        lag.wait == Some(ReplayWaitReason::Delay) && lag.ms > Some(0)
     })
     .await;
     assert!(

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use quorate_engines::logins::TokenLoginMode;
-use quorate_engines::supervisor::SupervisorProgram;
-use quorate_engines::{CgroupLimits, EngineAccount, MemberPaths};
+use quorate_engines::guard::EngineGuardProgram;
+use quorate_engines::token_logins::TokenLoginMode;
+use quorate_engines::{CgroupLimits, EngineOsAccount, MemberPaths};
 use quorate_postgres::{
-    BootstrapSettings, PostgresConfig, PostgresEnvironment, PostgresInstall, PostgresServer,
+    PostgresConfig, PostgresEnvironment, PostgresInitialRoles, PostgresInstall, PostgresServer,
     PostgresTools, RunningPostgres, UpstreamSettings, bootstrap, create_slot, find_postgres,
 };
 
@@ -53,8 +53,8 @@ impl PostgresFixture {
         PostgresFixture {
             host: PostgresEnvironment {
                 install: install(),
-                account: EngineAccount::resolve(None).unwrap(),
-                guard: SupervisorProgram::new(harness(), ["guard".into()]),
+                account: EngineOsAccount::resolve(None).unwrap(),
+                guard: EngineGuardProgram::new(harness(), ["guard".into()]),
                 modules: shared.root().join("modules"),
             },
             shared,
@@ -126,8 +126,8 @@ impl PostgresFixture {
         (member, running)
     }
 
-    pub(crate) fn wanted(&self) -> BootstrapSettings {
-        BootstrapSettings {
+    pub(crate) fn wanted(&self) -> PostgresInitialRoles {
+        PostgresInitialRoles {
             version: self.host.install.version(),
             master_user: MASTER.to_owned(),
             master_verifier: VERIFIER.to_owned(),

@@ -12,14 +12,14 @@ use super::MysqlConnection;
 use super::connection::SESSION_STATUS;
 use super::packet::{com, error_in, put, put_command, put_error, read};
 use super::query_effects::MysqlQueryEffects;
-use super::response::{ExpectedPacket, ResponseTracker};
+use super::response::{ExpectedPacket, MysqlResponseTracker};
 use super::statements::{MysqlClientStatements, MysqlPreparedStatement, parse_prepared};
 use crate::buffered_connection::{BACKLOG_BYTES, BufferedConnection, MESSAGE_BYTES_MAX};
 use crate::field_cursor::FieldCursor;
 use crate::pool::{ConnectionLease, NO_REPORTS};
 use crate::session_error::{Result, SessionError};
 
-pub(super) struct ClientCommand {
+pub(super) struct MysqlClientCommand {
     pub(super) code: u8,
     pub(super) argument: BytesMut,
     /// The prepared statement that the command names, if that exists.
@@ -27,11 +27,11 @@ pub(super) struct ClientCommand {
     pub(super) effects: Arc<MysqlQueryEffects>,
 }
 
-impl ClientCommand {
+impl MysqlClientCommand {
     pub(super) fn parse(
         mut packet: BytesMut,
         statements: &MysqlClientStatements,
-    ) -> Result<ClientCommand> {
+    ) -> Result<MysqlClientCommand> {
         let code = FieldCursor(&packet).byte()?;
         let mut argument = packet.split_off(1);
         let statement = match code {
@@ -55,7 +55,7 @@ impl ClientCommand {
             }),
             _ => Arc::default(),
         };
-        Ok(ClientCommand {
+        Ok(MysqlClientCommand {
             code,
             argument,
             statement,
@@ -64,8 +64,8 @@ impl ClientCommand {
     }
 
     /// A query that leaves no state.
-    pub(super) fn query(sql: &[u8]) -> ClientCommand {
-        ClientCommand {
+    pub(super) fn query(sql: &[u8]) -> MysqlClientCommand {
+        MysqlClientCommand {
             code: com::QUERY,
             argument: sql.into(),
             statement: None,
@@ -79,7 +79,7 @@ impl ClientCommand {
 }
 
 /// A borrowed server connection, and the client state that exists only on that connection.
-pub(super) struct BorrowedConnection {
+pub(super) struct BorrowedMysqlConnection {
     pub(super) lease: ConnectionLease<MysqlConnection>,
     pub(super) pin: Option<&'static str>,
     pub(super) changed_variables: BTreeSet<String>,
@@ -103,12 +103,12 @@ pub(super) struct BorrowedConnection {
     pub(super) busy_statements: BTreeSet<u32>,
 }
 
-impl BorrowedConnection {
+impl BorrowedMysqlConnection {
     pub(super) fn new(
         mut lease: ConnectionLease<MysqlConnection>,
         has_own_diagnostics: bool,
-    ) -> BorrowedConnection {
-        BorrowedConnection {
+    ) -> BorrowedMysqlConnection {
+        BorrowedMysqlConnection {
             pin: (!lease.connection().has_reports).then_some(NO_REPORTS),
             lease,
             changed_variables: BTreeSet::new(),
@@ -158,7 +158,7 @@ impl BorrowedConnection {
     /// Sends a command and relays its response.
     pub(super) async fn run(
         &mut self,
-        command: &ClientCommand,
+        command: &MysqlClientCommand,
         client: &mut BufferedConnection,
         statements: &mut MysqlClientStatements,
         idle_max: Duration,
@@ -209,7 +209,11 @@ impl BorrowedConnection {
         client.flush_within(idle_max).await
     }
 
-    fn note(&mut self, command: &ClientCommand, response: &ResponseTracker) -> Result<()> {
+    fn note(
+        &mut self,
+        command: &MysqlClientCommand,
+        response: &MysqlResponseTracker,
+    ) -> Result<()> {
         let effects = &command.effects;
         self.may_have_package |= effects.may_call_package && self.lease.connection().is_mariadb;
         self.pin = self
@@ -257,14 +261,14 @@ impl BorrowedConnection {
 }
 
 async fn relay(
-    command: &ClientCommand,
+    command: &MysqlClientCommand,
     connection: &mut MysqlConnection,
     client: &mut BufferedConnection,
     statements: &mut MysqlClientStatements,
     idle_max: Duration,
-) -> Result<ResponseTracker> {
+) -> Result<MysqlResponseTracker> {
     let server = &mut connection.peer;
-    let mut response = ResponseTracker::to(command.code);
+    let mut response = MysqlResponseTracker::to(command.code);
     server.flush().await?;
     while response.next != ExpectedPacket::Nothing {
         let mut packet = tokio::select! {

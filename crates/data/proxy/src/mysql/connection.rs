@@ -7,18 +7,18 @@ use std::time::Instant;
 use bytes::BytesMut;
 use mysql_common::constants::{CapabilityFlags, StatusFlags};
 
-use super::account::AccountFingerprint;
+use super::account_fingerprint::AccountFingerprint;
 use super::login::{NATIVE, SHA2, UTF8MB4, flags_of, options, scramble};
 use super::packet::{EOF, NULL, OK, com, error_in, is_eof, put, put_command, put_error, read};
-use super::response::{ExpectedPacket, ResponseTracker};
-use super::statements::ServerStatements;
-use super::variables::{CHARACTER_SET, SessionVariables};
+use super::response::{ExpectedPacket, MysqlResponseTracker};
+use super::statements::MysqlServerStatements;
+use super::variables::{CHARACTER_SET, MysqlSessionVariables};
 use crate::buffered_connection::{BufferedConnection, LOGIN_BYTES_MAX, MESSAGE_BYTES_MAX};
 use crate::client_registry::ConnectedClient;
 use crate::field_cursor::{FieldCursor, text};
 use crate::pool::{PoolKey, PooledConnection};
-use crate::proxy_state::{ProxyState, ServerConnection};
-use crate::server_login::LoginOutcome;
+use crate::proxy_state::{ProtocolServerConnection, ProxyState};
+use crate::server_login::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// MySQL's status flags that describe the session, and not its last statement. 0x8000 is MariaDB's `ANSI_QUOTES`.
@@ -52,9 +52,9 @@ const OF_LOGIN: [&str; 14] = [
 
 /// The part of a login's outcome that lasts for the client's session.
 #[derive(Clone)]
-pub(crate) struct MysqlLoginState {
+pub(crate) struct MysqlLoginResult {
     pub(super) status: StatusFlags,
-    pub(super) variables: SessionVariables,
+    pub(super) variables: MysqlSessionVariables,
     /// The SQL that restores the login's role. A procedure can change the role, and a connection reset does not undo that.
     pub(super) set_role: Vec<u8>,
     pub(super) account: AccountFingerprint,
@@ -65,7 +65,7 @@ pub(crate) struct MysqlConnection {
     pub(super) thread_id: u32,
     pub(super) is_mariadb: bool,
     pub(super) status: StatusFlags,
-    welcome: Arc<LoginOutcome<MysqlLoginState>>,
+    welcome: Arc<ServerLoginOutcome<MysqlLoginResult>>,
     /// Whether the server has said that stored code has left state in the session.
     pub(super) has_session_state: bool,
     /// Whether the server reports such state.
@@ -77,7 +77,7 @@ pub(crate) struct MysqlConnection {
     pub(super) is_used: bool,
     /// The current database's name in UTF-8; empty if there is none.
     pub(super) database: Vec<u8>,
-    pub(super) prepared: ServerStatements,
+    pub(super) prepared: MysqlServerStatements,
     has_multi_statements: bool,
     connections_max: usize,
 }
@@ -116,7 +116,7 @@ impl MysqlConnection {
         command: u8,
         mut take: impl FnMut(ExpectedPacket, BytesMut),
     ) -> Result<()> {
-        let mut response = ResponseTracker::to(command);
+        let mut response = MysqlResponseTracker::to(command);
         while response.next != ExpectedPacket::Nothing {
             let kind = response.next;
             let mut packet = read(&mut self.peer, MESSAGE_BYTES_MAX).await?;
@@ -202,10 +202,10 @@ impl MysqlConnection {
             }) => {}
             Err(failure) => return Err(failure),
         }
-        self.welcome = Arc::new(LoginOutcome {
+        self.welcome = Arc::new(ServerLoginOutcome {
             began: self.welcome.began,
             account_digest: account.finish().as_ref().to_vec(),
-            greeting: MysqlLoginState {
+            greeting: MysqlLoginResult {
                 status: self.status,
                 variables,
                 set_role,
@@ -250,11 +250,11 @@ impl Drop for MysqlConnection {
     }
 }
 
-impl ServerConnection for MysqlConnection {
+impl ProtocolServerConnection for MysqlConnection {
     type Cache = ();
-    type Greeting = MysqlLoginState;
+    type Greeting = MysqlLoginResult;
 
-    fn welcome(&self) -> &Arc<LoginOutcome<MysqlLoginState>> {
+    fn welcome(&self) -> &Arc<ServerLoginOutcome<MysqlLoginResult>> {
         &self.welcome
     }
 
@@ -316,12 +316,12 @@ impl ServerConnection for MysqlConnection {
             thread_id,
             is_mariadb: version.contains("MariaDB"),
             status: StatusFlags::empty(),
-            welcome: Arc::new(LoginOutcome {
+            welcome: Arc::new(ServerLoginOutcome {
                 began,
                 account_digest: Vec::new(),
-                greeting: MysqlLoginState {
+                greeting: MysqlLoginResult {
                     status: StatusFlags::empty(),
-                    variables: SessionVariables::new(),
+                    variables: MysqlSessionVariables::new(),
                     set_role: Vec::new(),
                     account: AccountFingerprint::default(),
                 },
@@ -331,7 +331,7 @@ impl ServerConnection for MysqlConnection {
             scripts: Vec::new(),
             is_used: false,
             database: Vec::new(),
-            prepared: ServerStatements::default(),
+            prepared: MysqlServerStatements::default(),
             has_multi_statements: flags_of(&login.options)?
                 .contains(CapabilityFlags::CLIENT_MULTI_STATEMENTS),
             connections_max: 0,

@@ -2,7 +2,7 @@
 
 use bytes::BytesMut;
 
-use super::command::ClientCommand;
+use super::command::MysqlClientCommand;
 use super::packet::com;
 use crate::config::WireProtocol;
 use crate::lexer::{END, Lexer, SingleFunctionQuery};
@@ -25,7 +25,10 @@ pub(super) enum DiagnosticsReply<'a> {
 
 impl StatementDiagnostics {
     /// None if any connection answers the command rightly.
-    pub(super) fn answer(&self, command: &ClientCommand) -> Result<Option<DiagnosticsReply<'_>>> {
+    pub(super) fn answer(
+        &self,
+        command: &MysqlClientCommand,
+    ) -> Result<Option<DiagnosticsReply<'_>>> {
         let sql: &[u8] = if command.code == com::QUERY {
             &command.argument
         } else {

@@ -9,7 +9,7 @@ use super::MysqlConnection;
 use super::packet::{EOF, put, read};
 use crate::buffered_connection::{BufferedConnection, LOGIN_BYTES_MAX};
 use crate::field_cursor::{FieldCursor, text};
-use crate::host_services::PasswordMethod;
+use crate::host_services::ClientAuthMethod;
 use crate::pool::PoolKey;
 use crate::proxy_state::ProxyState;
 use crate::session_error::{Result, SessionError};
@@ -65,14 +65,14 @@ pub(super) fn scramble(plugin: &[u8], nonce: &[u8], password: &str) -> Vec<u8> {
 }
 
 /// A client's login request: a handshake response, or a `COM_CHANGE_USER`.
-pub(super) struct LoginRequest {
+pub(super) struct MysqlLoginRequest {
     pub(super) login: PoolKey,
     plugin: Vec<u8>,
     proof: Vec<u8>,
 }
 
-impl LoginRequest {
-    pub(super) fn parse(packet: &[u8]) -> Result<LoginRequest> {
+impl MysqlLoginRequest {
+    pub(super) fn parse(packet: &[u8]) -> Result<MysqlLoginRequest> {
         let flags = flags_of(packet)?;
         let mut fields = FieldCursor(packet);
         if !flags.contains(Flags::CLIENT_PROTOCOL_41) {
@@ -94,7 +94,7 @@ impl LoginRequest {
         let plugin = optional(Flags::CLIENT_PLUGIN_AUTH)?
             .unwrap_or(NATIVE)
             .to_vec();
-        Ok(LoginRequest {
+        Ok(MysqlLoginRequest {
             login: PoolKey {
                 user,
                 database,
@@ -105,7 +105,7 @@ impl LoginRequest {
         })
     }
 
-    pub(super) fn parse_change(argument: &[u8], before: &PoolKey) -> Result<LoginRequest> {
+    pub(super) fn parse_change(argument: &[u8], before: &PoolKey) -> Result<MysqlLoginRequest> {
         let mut fields = FieldCursor(argument);
         let user = text(fields.string()?);
         let proof = fields.encoded_bytes()?.to_vec();
@@ -114,7 +114,7 @@ impl LoginRequest {
             Ok(Ok(collation)) => options(flags_of(&before.options)?, collation),
             _ => before.options.clone(),
         };
-        Ok(LoginRequest {
+        Ok(MysqlLoginRequest {
             login: PoolKey {
                 user,
                 database,
@@ -174,7 +174,7 @@ impl MysqlHandshake {
             peer.accept_tls(shared.host.acceptor().await).await?;
             response = read(peer, LOGIN_BYTES_MAX).await?;
         }
-        self.authenticate(shared, peer, LoginRequest::parse(&response)?)
+        self.authenticate(shared, peer, MysqlLoginRequest::parse(&response)?)
             .await
     }
 
@@ -188,14 +188,14 @@ impl MysqlHandshake {
         &self,
         shared: &ProxyState<MysqlConnection>,
         peer: &mut BufferedConnection,
-        claim: LoginRequest,
+        claim: MysqlLoginRequest,
     ) -> Result<PoolKey> {
-        let LoginRequest {
+        let MysqlLoginRequest {
             login,
             mut plugin,
             mut proof,
         } = claim;
-        if shared.method(&login.user, peer).await? == PasswordMethod::Token {
+        if shared.method(&login.user, peer).await? == ClientAuthMethod::Token {
             shared.check_token(&login.user, &self.switch(peer, CLEAR).await?)?;
             return Ok(login);
         }

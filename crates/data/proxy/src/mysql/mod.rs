@@ -1,6 +1,6 @@
 //! The protocol of MySQL and MariaDB. A client sends one command and reads its response, so a session is sequential.
 
-mod account;
+mod account_fingerprint;
 mod command;
 mod connection;
 mod diagnostics;

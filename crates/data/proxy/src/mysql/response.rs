@@ -24,7 +24,7 @@ pub(super) enum ExpectedPacket {
     Nothing,
 }
 
-pub(super) struct ResponseTracker {
+pub(super) struct MysqlResponseTracker {
     pub(super) next: ExpectedPacket,
     /// The server's status flags from the response; none after an error packet, which has none.
     pub(super) status: Option<StatusFlags>,
@@ -37,8 +37,8 @@ pub(super) struct ResponseTracker {
     pub(super) row_count: i64,
 }
 
-impl ResponseTracker {
-    pub(super) fn to(command: u8) -> ResponseTracker {
+impl MysqlResponseTracker {
+    pub(super) fn to(command: u8) -> MysqlResponseTracker {
         let next = match command {
             com::PREPARE => ExpectedPacket::Prepared,
             com::FETCH | com::FIELD_LIST => ExpectedPacket::Row,
@@ -46,7 +46,7 @@ impl ResponseTracker {
             com::LONG_DATA => ExpectedPacket::Nothing,
             _ => ExpectedPacket::Result,
         };
-        ResponseTracker {
+        MysqlResponseTracker {
             next,
             status: None,
             has_failed: false,

@@ -8,21 +8,21 @@ use mysql_common::constants::StatusFlags;
 use tokio::time::{sleep, timeout};
 
 use super::MysqlConnection;
-use super::account::AccountFingerprint;
-use super::command::{BorrowedConnection, ClientCommand};
-use super::connection::MysqlLoginState;
+use super::account_fingerprint::AccountFingerprint;
+use super::command::{BorrowedMysqlConnection, MysqlClientCommand};
+use super::connection::MysqlLoginResult;
 use super::diagnostics::{DiagnosticsReply, StatementDiagnostics};
-use super::login::{LoginRequest, MysqlHandshake};
+use super::login::{MysqlHandshake, MysqlLoginRequest};
 use super::packet::{com, put, put_error, put_ok, take};
 use super::session_transfer::{database_of, lacks_last_value};
 use super::statements::MysqlClientStatements;
-use super::variables::SessionVariables;
+use super::variables::MysqlSessionVariables;
 use crate::buffered_connection::{BufferedConnection, MESSAGE_BYTES_MAX};
 use crate::client_registry::ConnectedClient;
 use crate::field_cursor::{FieldCursor, text};
-use crate::pool::{PoolKey, ServerStatus};
-use crate::proxy_state::{LOGIN_WITHIN, ProxyState, ServerConnection};
-use crate::server_login::LoginOutcome;
+use crate::pool::{PoolKey, ServerDrainStatus};
+use crate::proxy_state::{LOGIN_WITHIN, ProtocolServerConnection, ProxyState};
+use crate::server_login::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// How long a client keeps its connection for a statement that reads its diagnostics. Only the commonest of those work on another
@@ -38,16 +38,16 @@ pub(super) struct MysqlSession<'a> {
     pub(super) peer: &'a mut BufferedConnection,
     /// The client's login, with its current database.
     pub(super) login: Arc<PoolKey>,
-    pub(super) welcome: Arc<LoginOutcome<MysqlLoginState>>,
+    pub(super) welcome: Arc<ServerLoginOutcome<MysqlLoginResult>>,
     /// The account as the client's last connection has shown it.
     pub(super) account: AccountFingerprint,
     pub(super) diagnostics: StatementDiagnostics,
     pub(super) status: StatusFlags,
-    pub(super) variables: SessionVariables,
+    pub(super) variables: MysqlSessionVariables,
     /// The SQL that sets the role which a routine has given the session.
     pub(super) set_role: Option<Vec<u8>>,
     pub(super) statements: MysqlClientStatements,
-    pub(super) held: Option<BorrowedConnection>,
+    pub(super) held: Option<BorrowedMysqlConnection>,
     pub(super) last_lease: u64,
     /// The number of fresh or reset connections that the session has had.
     pub(super) connections: u64,
@@ -81,7 +81,7 @@ pub(super) async fn serve(
         account: AccountFingerprint::default(),
         diagnostics: StatementDiagnostics::default(),
         status: StatusFlags::empty(),
-        variables: SessionVariables::new(),
+        variables: MysqlSessionVariables::new(),
         set_role: None,
         statements: MysqlClientStatements::default(),
         held: None,
@@ -104,7 +104,7 @@ pub(super) async fn serve(
                 session.begin().await?
             }
             com::CHANGE_USER => {
-                let claim = LoginRequest::parse_change(&command.argument, &session.login)?;
+                let claim = MysqlLoginRequest::parse_change(&command.argument, &session.login)?;
                 session.release().await;
                 let login = timeout(
                     LOGIN_WITHIN,
@@ -151,7 +151,7 @@ impl MysqlSession<'_> {
         self.release().await;
         self.client.detach();
         (self.held, self.loss, self.last_lease, self.variables) =
-            (None, None, 0, SessionVariables::new());
+            (None, None, 0, MysqlSessionVariables::new());
         self.connections = 0;
         self.client.set_user(&self.login.user);
         (self.status, self.diagnostics) = (
@@ -162,11 +162,11 @@ impl MysqlSession<'_> {
         Ok(())
     }
 
-    async fn next_command(&mut self) -> Result<ClientCommand> {
+    async fn next_command(&mut self) -> Result<MysqlClientCommand> {
         let idle_max = self.shared.config().idle_client_timeout;
         loop {
             if let Some(packet) = take(self.peer, MESSAGE_BYTES_MAX)? {
-                return ClientCommand::parse(packet, &self.statements);
+                return MysqlClientCommand::parse(packet, &self.statements);
             }
             let Some(held) = &mut self.held else {
                 self.peer.idle(idle_max).await?;
@@ -185,7 +185,7 @@ impl MysqlSession<'_> {
             tokio::select! {
                 biased;
                 _ = held.lease.connection().peer.fill() => self.lose(),
-                () = server.falls_to(if is_busy { ServerStatus::Gone } else { ServerStatus::Draining }), if !is_free => self.lose(),
+                () = server.falls_to(if is_busy { ServerDrainStatus::Gone } else { ServerDrainStatus::Draining }), if !is_free => self.lose(),
                 read = self.peer.idle(idle_max) => read?,
                 () = pool.wanted.notified(), if yields => {}
                 () = sleep(LINGER), if is_free => self.release().await,
@@ -205,7 +205,7 @@ impl MysqlSession<'_> {
         }
     }
 
-    async fn perform(&mut self, command: &ClientCommand) -> Result<()> {
+    async fn perform(&mut self, command: &MysqlClientCommand) -> Result<()> {
         if !command.effects.reads_counts && !command.effects.reads_warnings {
             // The statement replaces the warnings, so they need not be saved.
             if command.runs_sql()
@@ -248,7 +248,7 @@ impl MysqlSession<'_> {
         Ok(())
     }
 
-    async fn forward(&mut self, command: &ClientCommand) -> Result<()> {
+    async fn forward(&mut self, command: &MysqlClientCommand) -> Result<()> {
         let effects = &command.effects;
         let idle_max = self.shared.config().idle_client_timeout;
         loop {
@@ -274,7 +274,7 @@ impl MysqlSession<'_> {
             match answer {
                 Ok(None) => {}
                 Ok(Some(DiagnosticsReply::Query(sql))) => {
-                    replaced = Some(ClientCommand::query(&sql))
+                    replaced = Some(MysqlClientCommand::query(&sql))
                 }
                 Ok(Some(DiagnosticsReply::Packets(packets))) => {
                     packets.iter().for_each(|packet| put(self.peer, packet));
@@ -295,7 +295,7 @@ impl MysqlSession<'_> {
             (held.is_sent, held.is_answered) = (false, false);
             let outcome = tokio::select! {
                 biased;
-                () = server.falls_to(ServerStatus::Gone) => Err(SessionError::StateLost),
+                () = server.falls_to(ServerDrainStatus::Gone) => Err(SessionError::StateLost),
                 outcome = held.run(command, self.peer, &mut self.statements, idle_max) => outcome,
             };
             self.status = held.lease.connection().status;

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::command::BorrowedConnection;
+use super::command::BorrowedMysqlConnection;
 use super::query_effects::MysqlQueryEffects;
 use super::serve::MysqlSession;
 use super::variables::OF_PARSING;
-use crate::pool::{PoolKey, ServerStatus};
-use crate::proxy_state::ServerConnection;
+use crate::pool::{PoolKey, ServerDrainStatus};
+use crate::proxy_state::ProtocolServerConnection;
 use crate::session_error::{Result, SessionError};
 
 const HAS_PACKAGES: &str =
@@ -19,7 +19,7 @@ impl MysqlSession<'_> {
     /// Notes the role before a reset of the session, which keeps it.
     pub(super) async fn keep_role(&mut self) -> Result<()> {
         let may_have_role =
-            |held: &&mut BorrowedConnection| held.pin.is_some() || held.has_reported_state;
+            |held: &&mut BorrowedMysqlConnection| held.pin.is_some() || held.has_reported_state;
         if let Some(held) = self.held.as_mut().filter(may_have_role) {
             let connection = held.lease.connection();
             let role = connection
@@ -45,7 +45,7 @@ impl MysqlSession<'_> {
         let saved = tokio::select! {
             biased;
             saved = self.save_state(&mut held) => saved,
-            () = server.falls_to(ServerStatus::Gone) => Err(SessionError::StateLost),
+            () = server.falls_to(ServerDrainStatus::Gone) => Err(SessionError::StateLost),
         };
         match saved {
             Ok(()) if held.pin.is_some() => self.held = Some(held),
@@ -66,7 +66,7 @@ impl MysqlSession<'_> {
         }
     }
 
-    async fn save_state(&mut self, held: &mut BorrowedConnection) -> Result<()> {
+    async fn save_state(&mut self, held: &mut BorrowedMysqlConnection) -> Result<()> {
         let has_warnings = std::mem::take(&mut held.has_warnings);
         if has_warnings {
             self.diagnostics.warnings = held.lease.connection().packets_of("SHOW WARNINGS").await?;
@@ -115,7 +115,7 @@ impl MysqlSession<'_> {
     }
 
     /// Asks the server what stored code has left in the session.
-    async fn read_report(&mut self, held: &mut BorrowedConnection) -> Result<()> {
+    async fn read_report(&mut self, held: &mut BorrowedMysqlConnection) -> Result<()> {
         const IMMOVABLE: &[u8] = b"!";
         let connection = held.lease.connection();
         let found = connection
@@ -146,7 +146,7 @@ impl MysqlSession<'_> {
     }
 
     /// Borrows a server connection, and restores the client's session state on it.
-    pub(super) async fn borrow(&mut self) -> Result<BorrowedConnection> {
+    pub(super) async fn borrow(&mut self) -> Result<BorrowedMysqlConnection> {
         loop {
             let mut lease = self
                 .shared
@@ -183,14 +183,14 @@ impl MysqlSession<'_> {
                         Err(failure) if failure.is_server_away() => continue,
                         other => other?,
                     },
-                    () = server.falls_to(ServerStatus::Gone) => continue,
+                    () = server.falls_to(ServerDrainStatus::Gone) => continue,
                 }
             }
             self.client.attach((
                 server.address,
                 Bytes::from(connection.thread_id.to_string()),
             ));
-            return Ok(BorrowedConnection::new(
+            return Ok(BorrowedMysqlConnection::new(
                 lease,
                 is_continued && self.left_diagnostics,
             ));
@@ -199,7 +199,7 @@ impl MysqlSession<'_> {
 }
 
 /// The borrowed connection's login, updated with its current database.
-pub(super) async fn database_of(held: &mut BorrowedConnection) -> Result<Arc<PoolKey>> {
+pub(super) async fn database_of(held: &mut BorrowedMysqlConnection) -> Result<Arc<PoolKey>> {
     let connection = held.lease.connection();
     connection.read_database().await?;
     let database = connection.database.clone();
@@ -212,7 +212,7 @@ pub(super) async fn database_of(held: &mut BorrowedConnection) -> Result<Arc<Poo
 /// Whether a query reads a last value that this connection lacks. An earlier connection may have had it, and no SQL carries it
 /// over.
 pub(super) async fn lacks_last_value(
-    held: &mut BorrowedConnection,
+    held: &mut BorrowedMysqlConnection,
     effects: &MysqlQueryEffects,
 ) -> bool {
     if effects.last_values.is_empty() {

@@ -101,7 +101,7 @@ impl MysqlClientStatements {
 }
 
 /// One server connection's prepared statements. The most recently used one is last.
-pub(super) type ServerStatements = VecDeque<(Weak<MysqlPreparedStatement>, u32)>;
+pub(super) type MysqlServerStatements = VecDeque<(Weak<MysqlPreparedStatement>, u32)>;
 
 impl MysqlConnection {
     /// Closes the server's prepared statements that their clients have closed. With `trims`, also closes the oldest others while

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::command::ClientCommand;
-use super::login::LoginRequest;
+use super::command::MysqlClientCommand;
+use super::login::MysqlLoginRequest;
 use super::packet::{ERR, error_in, put, take};
 use super::query_effects::MysqlQueryEffects;
-use super::response::{ExpectedPacket, ResponseTracker};
+use super::response::{ExpectedPacket, MysqlResponseTracker};
 use super::statements::{MysqlClientStatements, MysqlPreparedStatement};
 use crate::buffered_connection::BufferedConnection;
 
@@ -158,14 +158,14 @@ proptest! {
 
     #[test]
     fn any_packet_is_read_or_refused(command in 0_u8..32, packets in vec(vec(prop_oneof![0_u8..3, 0x16_u8..0x1d, 0xfb_u8..], 0..48), 0..6)) {
-        let mut response = ResponseTracker::to(command);
+        let mut response = MysqlResponseTracker::to(command);
         let mut statements = with_one_parameter();
         for packet in &packets {
             prop_assert!(response.feed(&mut packet.clone()).is_err() || response.next != ExpectedPacket::Packets(0));
-            for claim in [LoginRequest::parse(packet), LoginRequest::parse_change(packet, &Default::default())].into_iter().flatten() {
+            for claim in [MysqlLoginRequest::parse(packet), MysqlLoginRequest::parse_change(packet, &Default::default())].into_iter().flatten() {
                 prop_assert!(!claim.login.user.contains('\0') && !claim.login.database.contains(&0));
             }
-            prop_assert!(ClientCommand::parse(packet[..].into(), &statements).is_err() || !packet.is_empty());
+            prop_assert!(MysqlClientCommand::parse(packet[..].into(), &statements).is_err() || !packet.is_empty());
             let execution = [&[1, 0, 0, 0], &packet[..]].concat();
             prop_assert!(statements.with_types(&execution).map_or(true, |typed| typed.len() >= execution.len()));
         }

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use mysql_common::constants::StatusFlags;
 
 use super::MysqlConnection;
-use super::connection::{ASK_FOR_REPORTS, MysqlLoginState};
+use super::connection::{ASK_FOR_REPORTS, MysqlLoginResult};
 use super::packet::{com, put_command};
 use crate::field_cursor::text;
 use crate::session_error::Result;
 
 /// Session variables' values as SQL literals, by name. In this alphabetical order, a collation is set after its character set.
-pub(super) type SessionVariables = BTreeMap<String, String>;
+pub(super) type MysqlSessionVariables = BTreeMap<String, String>;
 
 /// The variables of `SET NAMES`.
 pub(super) const CHARACTER_SET: [&str; 3] = [
@@ -29,7 +29,7 @@ impl MysqlConnection {
     pub(super) async fn read_variables(
         &mut self,
         names: &BTreeSet<String>,
-    ) -> Result<SessionVariables> {
+    ) -> Result<MysqlSessionVariables> {
         // Before 11.1, MariaDB calls the two `transaction_` variables `tx_isolation` and `tx_read_only`.
         let own_name = |name: &String| match name.strip_prefix("transaction_") {
             Some(rest @ ("isolation" | "read_only")) if self.is_mariadb => format!("tx_{rest}"),
@@ -72,8 +72,8 @@ impl MysqlConnection {
     /// Resets a server connection's session state from its last client, and sets that of the next client.
     pub(super) async fn restore(
         &mut self,
-        login: &MysqlLoginState,
-        variables: &SessionVariables,
+        login: &MysqlLoginResult,
+        variables: &MysqlSessionVariables,
         set_role: Option<&[u8]>,
         status: StatusFlags,
     ) -> Result<()> {

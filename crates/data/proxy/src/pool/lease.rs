@@ -10,14 +10,14 @@ use tokio::sync::watch;
 
 use super::lend::{Pool, PoolState};
 use super::state::{ConnectionGrant, IdleConnection, PoolKey, PooledConnection};
-use crate::config::TargetServers;
+use crate::config::PoolTargetServers;
 
 /// The reason to pin each client of a server that lacks Quorate's module. Nothing else tells what stored code leaves in a session.
 pub(crate) const NO_REPORTS: &str = "a server that does not report sessions' state";
 
 /// Whether the server of a borrowed connection still takes traffic, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ServerStatus {
+pub(crate) enum ServerDrainStatus {
     Target,
     Retiring,
     Draining,
@@ -26,39 +26,39 @@ pub(crate) enum ServerStatus {
 
 /// Watches whether one database server still takes the proxy's traffic.
 #[derive(Clone)]
-pub(crate) struct ServerStatusWatch {
+pub(crate) struct ServerDrainWatch {
     pub(crate) address: SocketAddr,
     epoch: Epoch,
-    route: watch::Receiver<TargetServers>,
+    route: watch::Receiver<PoolTargetServers>,
 }
 
-impl ServerStatusWatch {
+impl ServerDrainWatch {
     pub(super) fn new(
         address: SocketAddr,
-        route: &watch::Sender<TargetServers>,
-    ) -> ServerStatusWatch {
-        ServerStatusWatch {
+        route: &watch::Sender<PoolTargetServers>,
+    ) -> ServerDrainWatch {
+        ServerDrainWatch {
             address,
             epoch: route.borrow().epoch,
             route: route.subscribe(),
         }
     }
 
-    pub(crate) fn standing(&mut self) -> ServerStatus {
+    pub(crate) fn standing(&mut self) -> ServerDrainStatus {
         let route = self.route.borrow_and_update();
         let lists = [
-            (&route.targets, ServerStatus::Target),
-            (&route.draining, ServerStatus::Draining),
-            (&route.retiring, ServerStatus::Retiring),
+            (&route.targets, ServerDrainStatus::Target),
+            (&route.draining, ServerDrainStatus::Draining),
+            (&route.retiring, ServerDrainStatus::Retiring),
         ];
         let found = lists
             .into_iter()
             .find(|(list, _)| route.epoch == self.epoch && list.contains(&self.address));
-        found.map_or(ServerStatus::Gone, |(_, standing)| standing)
+        found.map_or(ServerDrainStatus::Gone, |(_, standing)| standing)
     }
 
     /// Waits until the database server's routing status is `standing` or worse.
-    pub(crate) async fn falls_to(&mut self, standing: ServerStatus) {
+    pub(crate) async fn falls_to(&mut self, standing: ServerDrainStatus) {
         while self.standing() < standing && self.route.changed().await.is_ok() {}
     }
 }
@@ -68,7 +68,7 @@ impl ServerStatusWatch {
 pub(crate) struct ConnectionLease<C: PooledConnection> {
     pool: Arc<Pool<C>>,
     pub(crate) login: Arc<PoolKey>,
-    pub(crate) server: ServerStatusWatch,
+    pub(crate) server: ServerDrainWatch,
     /// The sequence number of this borrow of a pooled connection, from 1.
     pub(crate) number: u64,
     /// The number of the previous lease (borrow) of the same connection.
@@ -93,7 +93,7 @@ impl<C: PooledConnection> ConnectionLease<C> {
         *state.lent.entry(address).or_default() += 1;
         state.connecting += usize::from(connection.is_none());
         state.usage.borrows += 1;
-        let server = ServerStatusWatch::new(address, &pool.route);
+        let server = ServerDrainWatch::new(address, &pool.route);
         ConnectionLease {
             pool: pool.clone(),
             login,
@@ -172,7 +172,7 @@ impl<C: PooledConnection> Drop for ConnectionLease<C> {
         state.usage.pinned -= usize::from(self.is_pinned);
         let stays = self.is_reusable
             && self.number > state.stale_up_to
-            && self.server.standing() == ServerStatus::Target
+            && self.server.standing() == ServerDrainStatus::Target
             && state.open_to(server) < state.limit();
         match self.connection.take().filter(|_| stays) {
             Some(connection) => state.idle.push(IdleConnection {

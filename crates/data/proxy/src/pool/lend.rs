@@ -6,11 +6,11 @@ use std::time::Instant;
 
 use tokio::sync::{Notify, oneshot, watch};
 
-use super::lease::{ConnectionLease, ServerStatusWatch};
+use super::lease::{ConnectionLease, ServerDrainWatch};
 use super::state::{
     ConnectionGrant, PoolAccounting, PoolKey, PoolStats, PooledConnection, WaitingClient,
 };
-use crate::config::{ProxyConfig, TargetServers};
+use crate::config::{PoolTargetServers, ProxyConfig};
 use crate::session_error::{Result, SessionError};
 
 pub(super) type PoolState<C> = PoolAccounting<C, oneshot::Sender<ConnectionLease<C>>>;
@@ -18,7 +18,7 @@ pub(super) type PoolState<C> = PoolAccounting<C, oneshot::Sender<ConnectionLease
 pub(crate) struct Pool<C: PooledConnection> {
     state: Mutex<PoolState<C>>,
     /// The servers that this pool connects to. It is changed only while `state` is locked.
-    pub(crate) route: watch::Sender<TargetServers>,
+    pub(crate) route: watch::Sender<PoolTargetServers>,
     /// Wakes the client sessions that hold a server connection which they could return to the pool.
     pub(crate) wanted: Notify,
 }
@@ -36,7 +36,12 @@ impl<C: PooledConnection> Pool<C> {
         self.state.lock().expect("no holder of the lock panics")
     }
 
-    pub(crate) fn configure(self: &Arc<Self>, share: f64, gateways: usize, route: TargetServers) {
+    pub(crate) fn configure(
+        self: &Arc<Self>,
+        share: f64,
+        gateways: usize,
+        route: PoolTargetServers,
+    ) {
         let mut state = self.state();
         (state.share, state.gateways) = (share, gateways.max(1));
         if *self.route.borrow() != route {
@@ -120,10 +125,10 @@ impl<C: PooledConnection> Pool<C> {
     }
 
     /// The server for a connection outside the pool; none while there is no target.
-    pub(crate) fn best_server(&self) -> Option<ServerStatusWatch> {
+    pub(crate) fn best_server(&self) -> Option<ServerDrainWatch> {
         let state = self.state();
         let address = state.best_of(&self.route.borrow().targets)?;
-        Some(ServerStatusWatch::new(address, &self.route))
+        Some(ServerDrainWatch::new(address, &self.route))
     }
 
     /// Whether the pool could open another connection to this server at once.

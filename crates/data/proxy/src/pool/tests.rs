@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use super::*;
-use crate::config::TargetServers;
+use crate::config::PoolTargetServers;
 use crate::session_error::Result;
 
 struct FakeConnection {
@@ -27,10 +27,10 @@ fn server(port: u16) -> SocketAddr {
     ([127, 0, 0, 1], port).into()
 }
 
-fn route(port: u16) -> TargetServers {
-    TargetServers {
+fn route(port: u16) -> PoolTargetServers {
+    PoolTargetServers {
         targets: vec![server(port)],
-        ..TargetServers::default()
+        ..PoolTargetServers::default()
     }
 }
 
@@ -107,14 +107,14 @@ fn a_drain_lets_transactions_end_and_holds_new_ones_for_the_next_server() {
     pool.configure(
         1.0,
         1,
-        TargetServers {
+        PoolTargetServers {
             draining: vec![server(1)],
-            ..TargetServers::default()
+            ..PoolTargetServers::default()
         },
     );
     let mut waiting = pin!(pool.lend(&app));
     assert!(granted(waiting.as_mut()).is_none() && pool.uses(server(1)));
-    assert_eq!(lease.server.standing(), ServerStatus::Draining);
+    assert_eq!(lease.server.standing(), ServerDrainStatus::Draining);
     lease.release();
     assert!(granted(waiting.as_mut()).is_none() && !pool.uses(server(1)));
     pool.configure(1.0, 1, route(2));
@@ -127,12 +127,12 @@ fn a_new_epoch_ends_leases_at_the_same_address() {
     pool.configure(
         1.0,
         1,
-        TargetServers {
+        PoolTargetServers {
             epoch: route(1).epoch.next(),
             ..route(1)
         },
     );
-    assert_eq!(lease.server.standing(), ServerStatus::Gone);
+    assert_eq!(lease.server.standing(), ServerDrainStatus::Gone);
 }
 
 #[test]

@@ -19,8 +19,8 @@ use crate::buffered_connection::BufferedConnection;
 use crate::client_registry::ConnectedClient;
 use crate::field_cursor::{FieldCursor, text};
 use crate::pool::{PoolKey, PooledConnection};
-use crate::proxy_state::{ProxyState, ServerConnection};
-use crate::server_login::LoginOutcome;
+use crate::proxy_state::{ProtocolServerConnection, ProxyState};
+use crate::server_login::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// Gives the digest of `module/session_reports.c` in `data/postgres`, or nothing if the server lacks the module.
@@ -32,7 +32,7 @@ WHERE rolname = SESSION_USER AND datname = pg_catalog.current_database())";
 
 /// The part of a login's outcome that lasts for the client's session.
 #[derive(Clone)]
-pub(crate) struct PostgresLoginState {
+pub(crate) struct PostgresLoginResult {
     /// The `ParameterStatus` messages, except that of `application_name`.
     pub(super) parameters: Bytes,
     pub(super) defaults: Arc<LoginDefaults>,
@@ -44,7 +44,7 @@ pub(crate) struct PostgresConnection {
     pub(super) peer: BufferedConnection,
     pub(super) state: ServerSessionState,
     pub(super) cancel_key: Bytes,
-    welcome: Arc<LoginOutcome<PostgresLoginState>>,
+    welcome: Arc<ServerLoginOutcome<PostgresLoginResult>>,
     connections_max: usize,
 }
 
@@ -101,10 +101,10 @@ impl PostgresConnection {
             peer,
             state: ServerSessionState::new(init_query, report),
             cancel_key,
-            welcome: Arc::new(LoginOutcome {
+            welcome: Arc::new(ServerLoginOutcome {
                 began,
                 account_digest: account_digest.to_vec(),
-                greeting: PostgresLoginState {
+                greeting: PostgresLoginResult {
                     parameters: parameters.freeze(),
                     defaults: Arc::new(defaults),
                     identity: Bytes::copy_from_slice(identity),
@@ -133,11 +133,11 @@ impl Drop for PostgresConnection {
     }
 }
 
-impl ServerConnection for PostgresConnection {
+impl ProtocolServerConnection for PostgresConnection {
     type Cache = ScramKeyCache;
-    type Greeting = PostgresLoginState;
+    type Greeting = PostgresLoginResult;
 
-    fn welcome(&self) -> &Arc<LoginOutcome<PostgresLoginState>> {
+    fn welcome(&self) -> &Arc<ServerLoginOutcome<PostgresLoginResult>> {
         &self.welcome
     }
 

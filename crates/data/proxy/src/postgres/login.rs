@@ -13,7 +13,7 @@ use super::message::{
 use super::scram::ScramExchange;
 use crate::buffered_connection::BufferedConnection;
 use crate::field_cursor::{FieldCursor, text};
-use crate::host_services::PasswordMethod;
+use crate::host_services::ClientAuthMethod;
 use crate::pool::PoolKey;
 use crate::proxy_state::ProxyState;
 use crate::session_error::{Result, SessionError};
@@ -145,10 +145,10 @@ async fn authenticate(
     user: &str,
 ) -> Result<()> {
     match shared.method(user, peer).await? {
-        PasswordMethod::Token => {
+        ClientAuthMethod::Token => {
             shared.check_token(user, &challenge(peer, auth::CLEARTEXT, b"").await?)?
         }
-        PasswordMethod::Md5 => {
+        ClientAuthMethod::Md5 => {
             let salt: [u8; 4] = rand::random();
             let response = challenge(peer, auth::MD5, &salt).await?;
             let given = FieldCursor(&response).string()?;
@@ -162,7 +162,7 @@ async fn authenticate(
             };
             shared.check_password(user, check).await?;
         }
-        PasswordMethod::Default => {
+        ClientAuthMethod::Default => {
             let first = challenge(peer, auth::SASL, b"SCRAM-SHA-256\0\0").await?;
             let mut fields = FieldCursor(&first);
             let keys = &shared.cache;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::message::columns;
-use super::settings::{SessionSettings, UNSET};
+use super::session_transfer::{PostgresSessionSettings, UNSET};
 use crate::field_cursor::text;
 use crate::pool::PoolKey;
 use crate::session_error::{Result, SessionError};
@@ -18,7 +18,7 @@ FROM pg_catalog.unnest(pg_catalog.string_to_array(pg_catalog.current_setting('qu
 FULL JOIN (SELECT name, boot_val FROM pg_catalog.pg_settings WHERE context = 'user' AND source <> 'default') AS changed USING (name)";
 
 #[derive(Debug)]
-struct LoginSetting {
+struct LoginDefaultValue {
     value: String,
     built_in: String,
     /// Whether it comes from the role or the database. The server's configuration also changes in running sessions.
@@ -27,7 +27,7 @@ struct LoginSetting {
 
 /// A new session's settings that are not the built-in ones.
 #[derive(Debug, Default)]
-pub(super) struct LoginDefaults(BTreeMap<String, LoginSetting>);
+pub(super) struct LoginDefaults(BTreeMap<String, LoginDefaultValue>);
 
 impl LoginDefaults {
     /// Adds a row: the name, the value and the built-in value in hex, and whether the login has set it.
@@ -37,7 +37,7 @@ impl LoginDefaults {
             Ok(bytes) => Ok(text(&bytes)),
             Err(_) => Err(SessionError::Protocol("a setting cannot be read")),
         };
-        let setting = LoginSetting {
+        let setting = LoginDefaultValue {
             value: decoded(value)?,
             built_in: decoded(built_in)?,
             is_of_login: is_of_login == b"t",
@@ -71,10 +71,10 @@ impl LoginDefaults {
         Ok((own != *login).then_some(own))
     }
 
-    fn restored_on(&self, later: &LoginDefaults) -> Result<SessionSettings> {
+    fn restored_on(&self, later: &LoginDefaults) -> Result<PostgresSessionSettings> {
         let both = self.0.iter().chain(&later.0);
         let of_login = both.filter(|(_, setting)| setting.is_of_login);
-        let mut restored = SessionSettings::new();
+        let mut restored = PostgresSessionSettings::new();
         for name in BTreeSet::from_iter(of_login.map(|(name, _)| name)) {
             let value = match (self.0.get(name), later.0.get(name)) {
                 (Some(own), Some(other)) if own.value == other.value => continue,
@@ -97,7 +97,7 @@ mod tests {
             let (value, built_in) = (value.to_owned(), built_in.to_owned());
             (
                 name.to_owned(),
-                LoginSetting {
+                LoginDefaultValue {
                     value,
                     built_in,
                     is_of_login,

@@ -11,7 +11,7 @@ mod scram;
 mod serve;
 mod session;
 mod session_report;
-mod settings;
+mod session_transfer;
 mod statements;
 #[cfg(test)]
 mod tests;

@@ -6,7 +6,7 @@ use bytes::BytesMut;
 
 use super::message::{PostgresMessage, put};
 use super::query_effects::PostgresQueryEffects;
-use super::session::{AttachedSession, ExpectedResponse};
+use super::session::{AttachedPostgresSession, ExpectedResponse};
 use super::statements::{PostgresPreparedStatement, next_serial};
 use crate::config::WireProtocol;
 use crate::field_cursor::FieldCursor;
@@ -32,7 +32,7 @@ enum PreparedStatementState {
     Ready(Arc<PostgresPreparedStatement>),
 }
 
-impl AttachedSession<'_> {
+impl AttachedPostgresSession<'_> {
     /// Handles a client's message. False if it must be handled again, once its statement has been checked.
     pub(super) fn on_request(
         &mut self,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use bytes::BytesMut;
 
 use super::message::{PostgresMessage, columns, error_field, put, server_error};
-use super::session::{AttachedSession, ExpectedResponse};
-use super::session_report::{Lastval, SessionStateReport};
-use super::settings::{PIN, TEMPORARY_SCHEMA};
+use super::session::{AttachedPostgresSession, ExpectedResponse};
+use super::session_report::{LastvalResult, SessionStateReport};
+use super::session_transfer::{PIN, TEMPORARY_SCHEMA};
 use super::statements::{StatementDescription, result_columns};
 use crate::field_cursor::text;
 use crate::session_error::{Result, SessionError};
@@ -17,7 +17,7 @@ const UNEXPECTED: SessionError = SessionError::Protocol("the server's response w
 const CHANGED_RESULT: &[u8] =
     b"SERROR\0VERROR\0C0A000\0Mcached plan must not change result type\0RRevalidateCachedQuery\0\0";
 
-impl AttachedSession<'_> {
+impl AttachedPostgresSession<'_> {
     /// Handles a server's message. True if it is forwarded to the client.
     pub(super) fn on_response(
         &mut self,
@@ -95,11 +95,11 @@ impl AttachedSession<'_> {
         }
         if report.sequence_reads != before.sequence_reads {
             self.session.lastval = match report.lastval {
-                Lastval::Value(value) => Some(value),
-                Lastval::Undefined if !self.server.has_lastval => self.session.lastval,
-                Lastval::Undefined | Lastval::Unknown => None,
+                LastvalResult::Value(value) => Some(value),
+                LastvalResult::Undefined if !self.server.has_lastval => self.session.lastval,
+                LastvalResult::Undefined | LastvalResult::Unknown => None,
             };
-            self.server.has_lastval = report.lastval != Lastval::Undefined;
+            self.server.has_lastval = report.lastval != LastvalResult::Undefined;
         }
     }
 

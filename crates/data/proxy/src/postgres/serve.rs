@@ -10,15 +10,18 @@ use bytes::Buf;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::PostgresConnection;
-use super::connection::PostgresLoginState;
+use super::connection::PostgresLoginResult;
 use super::login::log_in;
 use super::message::{peek, put, put_error};
-use super::session::{AttachedSession, PostgresSession, ProtocolState, SessionPhase, next_request};
+use super::session::{
+    AttachedPostgresSession, BorrowedConnectionProtocolState, PostgresSession, SessionPhase,
+    next_request,
+};
 use crate::buffered_connection::{BACKLOG_BYTES, BufferedConnection, MESSAGE_BYTES_MAX};
 use crate::client_registry::ConnectedClient;
-use crate::pool::{ConnectionLease, PoolKey, ServerStatus};
-use crate::proxy_state::{LOGIN_WITHIN, ProxyState, ServerConnection};
-use crate::server_login::LoginOutcome;
+use crate::pool::{ConnectionLease, PoolKey, ServerDrainStatus};
+use crate::proxy_state::{LOGIN_WITHIN, ProtocolServerConnection, ProxyState};
+use crate::server_login::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// While a server drains, a pinned session gets this long to unpin. Many pins are short, such as the held cursor of Django's
@@ -70,9 +73,9 @@ pub(super) async fn serve(
         }
         last_lease = lease.number;
         client.attach((lease.server.address, lease.connection().cancel_key.clone()));
-        let mut progress = ProtocolState::default();
+        let mut progress = BorrowedConnectionProtocolState::default();
         let connection = lease.connection();
-        AttachedSession {
+        AttachedPostgresSession {
             session: &mut session,
             server: &mut connection.state,
             progress: &mut progress,
@@ -110,9 +113,9 @@ pub(super) async fn serve(
 
 /// The login with which a client must go on, if a connection of its present one had another welcome than the client.
 fn other_login(
-    own: &LoginOutcome<PostgresLoginState>,
+    own: &ServerLoginOutcome<PostgresLoginResult>,
     login: &PoolKey,
-    later: &LoginOutcome<PostgresLoginState>,
+    later: &ServerLoginOutcome<PostgresLoginResult>,
 ) -> Result<Option<PoolKey>> {
     if later.greeting.identity != own.greeting.identity {
         return Err(SessionError::AccountReplaced);
@@ -129,7 +132,7 @@ fn other_login(
 /// report it best. Outside one it is sent at once: a LISTEN client may never send any.
 async fn fail(
     peer: &mut BufferedConnection,
-    progress: &ProtocolState,
+    progress: &BorrowedConnectionProtocolState,
     failure: SessionError,
     idle_max: Duration,
 ) -> Result<()> {
@@ -163,7 +166,7 @@ async fn greet(
 ) -> Result<
     Option<(
         Arc<PoolKey>,
-        Arc<LoginOutcome<PostgresLoginState>>,
+        Arc<ServerLoginOutcome<PostgresLoginResult>>,
         PostgresSession,
     )>,
 > {
@@ -202,7 +205,7 @@ async fn run(
     client: &mut BufferedConnection,
     lease: &mut ConnectionLease<PostgresConnection>,
     session: &mut PostgresSession,
-    progress: &mut ProtocolState,
+    progress: &mut BorrowedConnectionProtocolState,
 ) -> Result<SessionPhase> {
     let mut server = lease.server.clone();
     let idle_max = shared.config().idle_client_timeout;
@@ -210,11 +213,11 @@ async fn run(
     loop {
         let standing = server.standing();
         let connection = lease.connection();
-        if standing == ServerStatus::Gone {
+        if standing == ServerDrainStatus::Gone {
             return Ok(SessionPhase::Running);
         }
-        let is_leaving = standing != ServerStatus::Target;
-        let mut attached = AttachedSession {
+        let is_leaving = standing != ServerDrainStatus::Target;
+        let mut attached = AttachedPostgresSession {
             session,
             server: &mut connection.state,
             progress,
@@ -232,10 +235,10 @@ async fn run(
         lease.set_pin(progress.pin());
         let ends = async {
             if phase == SessionPhase::Pinned {
-                server.falls_to(ServerStatus::Draining).await;
+                server.falls_to(ServerDrainStatus::Draining).await;
                 sleep_until(*pin_deadline.get_or_insert_with(|| Instant::now() + PIN_GRACE)).await;
             } else {
-                server.falls_to(ServerStatus::Gone).await;
+                server.falls_to(ServerDrainStatus::Gone).await;
             }
         };
         let awaits_client =
@@ -252,7 +255,7 @@ async fn run(
 /// Applies a session's pool-wide effects, such as having all pooled connections replaced.
 fn announce_changes(
     shared: &ProxyState<PostgresConnection>,
-    progress: &mut ProtocolState,
+    progress: &mut BorrowedConnectionProtocolState,
     phase: SessionPhase,
 ) {
     let has_ended = matches!(phase, SessionPhase::Done | SessionPhase::Pinned);

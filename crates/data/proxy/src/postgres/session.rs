@@ -11,8 +11,8 @@ use lru::LruCache;
 
 use super::message::{peek, put};
 use super::session_report::SessionStateReport;
-use super::settings::{
-    APPLICATION_NAME, INSPECTION, SessionSettings, custom_names, discard, restoration,
+use super::session_transfer::{
+    APPLICATION_NAME, INSPECTION, PostgresSessionSettings, custom_names, discard, restoration,
 };
 use super::statements::{PostgresClientStatements, PostgresPreparedStatement, StatementNameDigest};
 use crate::buffered_connection::{IoBuffers, MESSAGE_BYTES_MAX};
@@ -30,7 +30,7 @@ const REMOVED_SETTINGS_MAX: usize = 256;
 /// The state of a server's session, as far as the proxy knows it.
 pub(super) struct ServerSessionState {
     pub(super) init_query: String,
-    pub(super) settings: Arc<SessionSettings>,
+    pub(super) settings: Arc<PostgresSessionSettings>,
     /// Whether the server has sent a `ParameterStatus` message since the proxy last restored a client's settings on this
     /// connection.
     pub(super) has_reported_settings: bool,
@@ -77,8 +77,8 @@ impl ServerSessionState {
 #[derive(Default)]
 pub(super) struct PostgresSession {
     /// The settings that a `RESET` leaves, and that a connection may lack.
-    pub(super) initial: SessionSettings,
-    pub(super) settings: Arc<SessionSettings>,
+    pub(super) initial: PostgresSessionSettings,
+    pub(super) settings: Arc<PostgresSessionSettings>,
     pub(super) statements: PostgresClientStatements,
     /// The value of `lastval()`, if it is known. No SQL can give it to another connection.
     pub(super) lastval: Option<i64>,
@@ -86,7 +86,7 @@ pub(super) struct PostgresSession {
 
 impl PostgresSession {
     pub(super) fn new(application: &str) -> PostgresSession {
-        let initial = SessionSettings::from_iter(
+        let initial = PostgresSessionSettings::from_iter(
             (!application.is_empty())
                 .then(|| (APPLICATION_NAME.to_owned(), application.to_owned())),
         );
@@ -166,7 +166,7 @@ pub(super) enum SessionPhase {
 
 /// The protocol state while a client borrows one server connection.
 #[derive(Default)]
-pub(super) struct ProtocolState {
+pub(super) struct BorrowedConnectionProtocolState {
     pub(super) due: VecDeque<ExpectedResponse>,
     pub(super) has_begun: bool,
     /// Whether a statement of the client has been sent.
@@ -197,7 +197,7 @@ pub(super) struct ProtocolState {
     /// second Parse finds their names.
     pub(super) stand_ins: usize,
     pub(super) needs_inspection: bool,
-    pub(super) inspected: SessionSettings,
+    pub(super) inspected: PostgresSessionSettings,
     pub(super) found_pin: Option<String>,
     pub(super) fixed_pin: Option<&'static str>,
     /// Whether the connection must not be used again, for example because more responses may come than `due` lists.
@@ -208,7 +208,7 @@ pub(super) struct ProtocolState {
     pub(super) renews_pool_at_end: bool,
 }
 
-impl ProtocolState {
+impl BorrowedConnectionProtocolState {
     pub(super) fn pin(&self) -> Option<&str> {
         self.fixed_pin.or(self.found_pin.as_deref())
     }
@@ -248,7 +248,7 @@ impl ProtocolState {
     /// The error to report if the server connection is lost; none if the client had no state or request on it.
     pub(super) fn loss(&self) -> Option<SessionError> {
         self.has_begun.then(|| match self {
-            ProtocolState {
+            BorrowedConnectionProtocolState {
                 may_commit: true, ..
             } => SessionError::OutcomeUnknown,
             _ if self.in_transaction || self.is_awaited() => SessionError::RolledBack,
@@ -258,13 +258,13 @@ impl ProtocolState {
 }
 
 /// A client's session, together with the state of its borrowed server connection.
-pub(super) struct AttachedSession<'a> {
+pub(super) struct AttachedPostgresSession<'a> {
     pub(super) session: &'a mut PostgresSession,
     pub(super) server: &'a mut ServerSessionState,
-    pub(super) progress: &'a mut ProtocolState,
+    pub(super) progress: &'a mut BorrowedConnectionProtocolState,
 }
 
-impl AttachedSession<'_> {
+impl AttachedPostgresSession<'_> {
     /// Prepares a borrowed server connection for this client's session, and resets it if needed. `is_continued` is true if the
     /// connection is new, or if this client and this connection were last used together.
     pub(super) fn begin(&mut self, is_continued: bool, to_server: &mut BytesMut) {

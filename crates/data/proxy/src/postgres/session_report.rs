@@ -15,12 +15,12 @@ pub(super) struct SessionStateReport {
     pub(super) pins: u64,
     /// Counts the transactions that may have used a sequence.
     pub(super) sequence_reads: u64,
-    pub(super) lastval: Lastval,
+    pub(super) lastval: LastvalResult,
 }
 
 /// The result of `lastval()` on a server connection.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Lastval {
+pub(super) enum LastvalResult {
     #[default]
     Undefined,
     Unknown,
@@ -42,8 +42,10 @@ impl SessionStateReport {
             pins: number()?,
             sequence_reads: number()?,
             lastval: match words.next()? {
-                "-" => Lastval::Undefined,
-                word => word.parse().map_or(Lastval::Unknown, Lastval::Value),
+                "-" => LastvalResult::Undefined,
+                word => word
+                    .parse()
+                    .map_or(LastvalResult::Unknown, LastvalResult::Value),
             },
         })
     }

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use ring::digest;
 
 use super::query_effects::PostgresQueryEffects;
-use super::settings::SessionSettings;
+use super::session_transfer::PostgresSessionSettings;
 use crate::field_cursor::FieldCursor;
 use crate::session_error::{Result, SessionError};
 
@@ -53,7 +53,7 @@ pub(super) struct PostgresPreparedStatement {
     pub(super) effects: PostgresQueryEffects,
     pub(super) description: OnceLock<StatementDescription>,
     /// The session's settings when the client prepared it.
-    settings: Arc<SessionSettings>,
+    settings: Arc<PostgresSessionSettings>,
     /// The sequence number of the client's Parse. An older copy on a server is not reused: the client may have prepared it again
     /// after a schema change.
     pub(super) serial: u64,
@@ -63,7 +63,7 @@ impl PostgresPreparedStatement {
     pub(super) fn new(
         name: &[u8],
         definition: &[u8],
-        settings: &Arc<SessionSettings>,
+        settings: &Arc<PostgresSessionSettings>,
     ) -> Result<PostgresPreparedStatement> {
         let digest = (!name.is_empty()).then(|| {
             let mut digest = StatementNameDigest::default();
@@ -94,7 +94,7 @@ impl PostgresPreparedStatement {
     }
 
     /// Whether a server would read other characters in the SQL under these settings. It never reads a statement's text twice.
-    pub(super) fn is_misread_under(&self, settings: &SessionSettings) -> bool {
+    pub(super) fn is_misread_under(&self, settings: &PostgresSessionSettings) -> bool {
         let has_changed = |name: &str| self.settings.get(name) != settings.get(name);
         let (sql, _) = self.parts();
         (has_changed("client_encoding") && !sql.is_ascii())

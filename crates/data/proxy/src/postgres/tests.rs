@@ -9,7 +9,8 @@ use super::login_defaults::LoginDefaults;
 use super::message::{VERSION_3, columns, peek, put, server_error};
 use super::scram::{ScramExchange, ScramKeyCache};
 use super::session::{
-    AttachedSession, PostgresSession, ProtocolState, ServerSessionState, SessionPhase,
+    AttachedPostgresSession, BorrowedConnectionProtocolState, PostgresSession, ServerSessionState,
+    SessionPhase,
 };
 use super::session_report::SessionStateReport;
 use super::statements::result_columns;
@@ -20,7 +21,7 @@ use crate::session_error::Result;
 struct SessionFixture {
     session: PostgresSession,
     state: ServerSessionState,
-    progress: ProtocolState,
+    progress: BorrowedConnectionProtocolState,
     client: IoBuffers,
     server: IoBuffers,
 }
@@ -41,7 +42,7 @@ impl SessionFixture {
         SessionFixture {
             session: PostgresSession::new(""),
             state: ServerSessionState::new(String::new(), Some(Default::default())),
-            progress: ProtocolState::default(),
+            progress: BorrowedConnectionProtocolState::default(),
             client: IoBuffers::default(),
             server: IoBuffers::default(),
         }
@@ -58,7 +59,7 @@ impl SessionFixture {
                 .map(|it| it.as_bytes())
                 .for_each(|it| put(input, it[0], &[&it[1..]]));
         }
-        AttachedSession {
+        AttachedPostgresSession {
             session: &mut self.session,
             server: &mut self.state,
             progress: &mut self.progress,
@@ -67,7 +68,7 @@ impl SessionFixture {
     }
 
     fn begin(&mut self, is_continued: bool) {
-        AttachedSession {
+        AttachedPostgresSession {
             session: &mut self.session,
             server: &mut self.state,
             progress: &mut self.progress,

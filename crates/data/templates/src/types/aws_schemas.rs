@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::value::text;
+use crate::json_values::text;
 
 pub(super) static FACTS: LazyLock<AwsSchemas> = LazyLock::new(|| {
     serde_json::from_str(include_str!("facts.json")).expect("a test reads the facts")

@@ -10,8 +10,8 @@ use super::aws_schemas::{FACTS, ResourceSchema};
 use super::property_rules::PropertyRule;
 use crate::error::{Result, bail};
 use crate::evaluate::REF;
+use crate::json_values::{fields, text};
 use crate::template::RemovalPolicy;
-use crate::value::{fields, text};
 
 const FILES: [&str; 5] = [
     include_str!("dynamodb.toml"),
@@ -21,7 +21,7 @@ const FILES: [&str; 5] = [
     include_str!("others.toml"),
 ];
 
-static TYPES: LazyLock<BTreeMap<String, ResourceType>> = LazyLock::new(|| {
+static TYPES: LazyLock<BTreeMap<String, ResourceTypeDefinition>> = LazyLock::new(|| {
     let rows: BTreeMap<String, toml::Table> =
         toml::from_str(&FILES.concat()).expect("a test reads the tables");
     let types = rows
@@ -43,7 +43,7 @@ static TYPES: LazyLock<BTreeMap<String, ResourceType>> = LazyLock::new(|| {
             whole.extend(row);
             (
                 kind.clone(),
-                ResourceType {
+                ResourceTypeDefinition {
                     kind: kind.clone(),
                     ..whole.try_into().expect("a test reads the tables")
                 },
@@ -55,7 +55,7 @@ static TYPES: LazyLock<BTreeMap<String, ResourceType>> = LazyLock::new(|| {
 /// How one CloudFormation resource type is created, read, changed and deleted.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct ResourceType {
+pub struct ResourceTypeDefinition {
     #[serde(skip)]
     pub(super) kind: String,
     /// botocore's name of the resource type's API.
@@ -154,16 +154,16 @@ pub(super) struct DedicatedCallSetting {
     pub(super) is_optional: bool,
 }
 
-impl ResourceType {
+impl ResourceTypeDefinition {
     /// Looks up a resource type by its CloudFormation name. None if it is not supported.
     #[must_use]
-    pub fn named(kind: &str) -> Option<&'static ResourceType> {
+    pub fn named(kind: &str) -> Option<&'static ResourceTypeDefinition> {
         TYPES.get(kind)
     }
 
     #[cfg(test)]
     pub(crate) fn all_properties()
-    -> impl Iterator<Item = (&'static ResourceType, &'static BTreeSet<String>)> {
+    -> impl Iterator<Item = (&'static ResourceTypeDefinition, &'static BTreeSet<String>)> {
         TYPES.values().map(|own| (own, &own.schema().properties))
     }
 

@@ -5,11 +5,11 @@ use quorate_wire::client::texts;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::definitions::{ApiCallDefinition, DedicatedCallSetting, ResourceType};
+use super::definitions::{ApiCallDefinition, DedicatedCallSetting, ResourceTypeDefinition};
 use super::dynamodb_tables;
-use super::request::{ResourceApiRequest, ResourceIdentity, fill};
+use super::request::{ResourceApiRequest, StackResourceIdentifiers, fill};
 use crate::error::{Result, bail};
-use crate::value::{differing, fields, is_off, is_same, items, set, take, text};
+use crate::json_values::{differing, fields, is_off, is_same, items, set, take, text};
 
 /// One step of creating or changing a CloudFormation resource: an API call, and the resource's applied settings after it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -118,14 +118,14 @@ impl DedicatedCallSetting {
     }
 }
 
-impl ResourceType {
+impl ResourceTypeDefinition {
     pub(super) fn all_parts(&self) -> impl DoubleEndedIterator<Item = &DedicatedCallSetting> {
         self.parts.iter().chain(&self.tags)
     }
 
     /// Plans the API call that creates the resource. It applies the settings that the create call has parameters for.
     #[must_use]
-    pub fn creation(&self, identity: &ResourceIdentity, wanted: &Value) -> DeploymentStep {
+    pub fn creation(&self, identity: &StackResourceIdentifiers, wanted: &Value) -> DeploymentStep {
         let mut applied = json!({});
         let call = self.create.iter().find(|call| {
             call.when
@@ -153,7 +153,7 @@ impl ResourceType {
     /// `is_final`.
     pub fn next_step(
         &self,
-        identity: &ResourceIdentity,
+        identity: &StackResourceIdentifiers,
         applied: &Value,
         wanted: &Value,
         is_final: bool,
@@ -204,7 +204,7 @@ impl ResourceType {
     /// The next call that sets or changes a setting with calls of its own.
     fn next_part(
         &self,
-        identity: &ResourceIdentity,
+        identity: &StackResourceIdentifiers,
         applied: &Value,
         wanted: &Value,
     ) -> Result<Option<DeploymentStep>> {
@@ -258,7 +258,7 @@ impl ResourceType {
 
     fn modification(
         &self,
-        identity: &ResourceIdentity,
+        identity: &StackResourceIdentifiers,
         applied: &Value,
         wanted: &Value,
     ) -> Result<Option<DeploymentStep>> {

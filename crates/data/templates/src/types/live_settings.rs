@@ -6,16 +6,16 @@ use quorate_wire::client::{at, texts};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::definitions::ResourceType;
-use super::property_rules::{EqualityRule, PropertyRule, is_secret};
-use super::request::{ResourceApiRequest, ResourceIdentity};
-use crate::value::{fields, is_off, is_same, items, merge, set, text};
+use super::definitions::ResourceTypeDefinition;
+use super::property_rules::{PropertyEqualityRule, PropertyRule, is_secret};
+use super::request::{ResourceApiRequest, StackResourceIdentifiers};
+use crate::json_values::{fields, is_off, is_same, items, merge, set, text};
 
 const PENDING: &str = "PendingModifiedValues";
 
 /// A service's answers about a resource.
 #[derive(Debug, Clone, Default)]
-pub struct LiveResource {
+pub struct LiveResourceDescription {
     /// The resource's description.
     pub description: Value,
     /// The answers of further calls, by the setting that they show.
@@ -42,11 +42,11 @@ pub struct DriftComparison {
     pub differences: Vec<PropertyDrift>,
 }
 
-impl LiveResource {
+impl LiveResourceDescription {
     /// A resource of which only the description was read.
     #[must_use]
-    pub fn described(description: Value) -> LiveResource {
-        LiveResource {
+    pub fn described(description: Value) -> LiveResourceDescription {
+        LiveResourceDescription {
             description,
             answers: BTreeMap::new(),
         }
@@ -54,7 +54,7 @@ impl LiveResource {
 
     /// Counts the changes that wait for the maintenance window as made.
     #[must_use]
-    pub fn with_pending_changes(mut self) -> LiveResource {
+    pub fn with_pending_changes(mut self) -> LiveResourceDescription {
         let pending = self.pending().clone();
         merge(&mut self.description, &pending);
         self
@@ -66,12 +66,12 @@ impl LiveResource {
     }
 }
 
-impl ResourceType {
+impl ResourceTypeDefinition {
     /// The further calls that show a resource's settings, each with its setting.
     #[must_use]
     pub fn further_readings(
         &self,
-        identity: &ResourceIdentity,
+        identity: &StackResourceIdentifiers,
         settings: &Value,
     ) -> Vec<(String, ResourceApiRequest)> {
         let reading = |(name, rule): (&String, &PropertyRule)| {
@@ -86,7 +86,7 @@ impl ResourceType {
         &self,
         name: &str,
         like: &Value,
-        live: &LiveResource,
+        live: &LiveResourceDescription,
     ) -> Option<Value> {
         let rule = self.rule(name);
         if rule.is_opaque || is_secret(name) || self.passive.contains(name) {
@@ -151,7 +151,7 @@ impl ResourceType {
 
     /// Whether a resource that can still be described is deleted, or waits for that.
     #[must_use]
-    pub fn is_deleted(&self, live: &LiveResource) -> bool {
+    pub fn is_deleted(&self, live: &LiveResourceDescription) -> bool {
         let description = &live.description;
         self.lingers
             && (description["KeyState"] == "PendingDeletion"
@@ -159,22 +159,32 @@ impl ResourceType {
     }
 
     /// Whether a resource has this value of a setting; none if that is not known.
-    pub(super) fn has(&self, name: &str, value: &Value, live: &LiveResource) -> Option<bool> {
+    pub(super) fn has(
+        &self,
+        name: &str,
+        value: &Value,
+        live: &LiveResourceDescription,
+    ) -> Option<bool> {
         let actual = self.live_value(name, value, live)?;
         Some(differences(self.rule(name), name, value, &actual).is_empty())
     }
 
     /// Whether a resource already has everything that distinguishes the settings `after` from `before`.
     #[must_use]
-    pub fn has_change(&self, before: &Value, after: &Value, live: &LiveResource) -> bool {
-        let changed = crate::value::differing(before, after);
+    pub fn has_change(
+        &self,
+        before: &Value,
+        after: &Value,
+        live: &LiveResourceDescription,
+    ) -> bool {
+        let changed = crate::json_values::differing(before, after);
         let known = Vec::from_iter(changed.filter_map(|name| self.has(name, &after[name], live)));
         !known.is_empty() && known.into_iter().all(|has| has)
     }
 
     /// Compares a resource with the settings that its stack gave it, and with those whose absence the stack enforces.
     #[must_use]
-    pub fn compare(&self, settings: &Value, live: &LiveResource) -> DriftComparison {
+    pub fn compare(&self, settings: &Value, live: &LiveResourceDescription) -> DriftComparison {
         let enforced = self.all_parts().filter(|part| part.unset.is_some());
         let enforced = (enforced.map(|part| part.setting.as_str()))
             .chain(["GlobalSecondaryIndexes"])
@@ -253,7 +263,7 @@ fn project(like: &Value, nodes: &[&Value], key: Option<&str>) -> Option<Value> {
 
 fn is_same_scalar(rule: &PropertyRule, expected: &Value, actual: &Value) -> bool {
     let (wanted, live) = (text(expected), text(actual));
-    if rule.equality == EqualityRule::Version {
+    if rule.equality == PropertyEqualityRule::Version {
         return format!("{live}.").starts_with(&format!("{}.", wanted.trim_end_matches(".x")));
     }
     let parsed = |text: &str| text.parse::<f64>().map(f64::to_bits).ok();

@@ -8,17 +8,17 @@ mod definitions;
 mod deployment_steps;
 mod dynamodb_tables;
 mod live_settings;
+mod property_mapping;
 mod property_rules;
 mod request;
-mod settings;
 #[cfg(test)]
 mod tests;
-mod update;
+mod update_baseline;
 
 pub use aws_schemas::coerce;
-pub use definitions::ResourceType;
+pub use definitions::ResourceTypeDefinition;
 pub use deployment_steps::DeploymentStep;
-pub use live_settings::{DriftComparison, LiveResource, PropertyDrift};
+pub use live_settings::{DriftComparison, LiveResourceDescription, PropertyDrift};
 pub use property_rules::is_secret;
-pub use request::{ResourceApiRequest, ResourceIdentity};
-pub use update::{RollbackTarget, SettingValues, applies_immediately};
+pub use request::{ResourceApiRequest, StackResourceIdentifiers};
+pub use update_baseline::{RollbackTarget, SettingValues, applies_immediately};

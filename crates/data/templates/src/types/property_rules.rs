@@ -9,10 +9,10 @@ use quorate_wire::client::texts;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::definitions::{ApiCallDefinition, ResourceType};
+use super::definitions::{ApiCallDefinition, ResourceTypeDefinition};
 use super::dynamodb_tables;
 use crate::change_set::DeployedResource;
-use crate::value::{differing, is_off, is_same, is_true, items, text};
+use crate::json_values::{differing, is_off, is_same, is_true, items, text};
 
 /// The properties that hold passwords and the like. Their dynamic references are resolved for each call, and never stored.
 const SECRET_PROPERTIES: [&str; 7] = [
@@ -47,7 +47,7 @@ pub(super) enum ReplacementRule {
 /// The values of a property that count as equal.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum EqualityRule {
+pub(super) enum PropertyEqualityRule {
     #[default]
     Text,
     AnyCase,
@@ -64,7 +64,7 @@ pub(super) enum EqualityRule {
 pub(super) struct PropertyRule {
     /// Without it, the properties that AWS's schema calls create-only replace the resource.
     replaces: Option<ReplacementRule>,
-    pub(super) equality: EqualityRule,
+    pub(super) equality: PropertyEqualityRule,
     /// The value that the setting gets when a template drops it, as a pattern like [`ApiCallDefinition::with`]. Without one, it stays.
     pub(super) removed: Value,
     /// Whether no call can bring back a former value, so that a rollback leaves the setting out.
@@ -102,15 +102,15 @@ impl PropertyRule {
         };
         let key_id = |key| text(key).rsplit(":key/").next().map(str::to_owned);
         match self.equality {
-            EqualityRule::Text | EqualityRule::Version => is_same(a, b),
-            EqualityRule::AnyCase => text(a).eq_ignore_ascii_case(&text(b)),
-            EqualityRule::AnyOrder => sorted(a) == sorted(b),
-            EqualityRule::KmsKey => key_id(a) == key_id(b),
+            PropertyEqualityRule::Text | PropertyEqualityRule::Version => is_same(a, b),
+            PropertyEqualityRule::AnyCase => text(a).eq_ignore_ascii_case(&text(b)),
+            PropertyEqualityRule::AnyOrder => sorted(a) == sorted(b),
+            PropertyEqualityRule::KmsKey => key_id(a) == key_id(b),
         }
     }
 }
 
-impl ResourceType {
+impl ResourceTypeDefinition {
     pub(super) fn rule(&self, setting: &str) -> &PropertyRule {
         static PLAIN: LazyLock<PropertyRule> = LazyLock::new(PropertyRule::default);
         self.rules.get(setting).unwrap_or(&PLAIN)

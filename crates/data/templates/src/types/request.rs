@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::aws_schemas::FACTS;
-use super::definitions::{ApiCallDefinition, ResourceType};
-use crate::value::{fields, merge, set, take};
+use super::definitions::{ApiCallDefinition, ResourceTypeDefinition};
+use crate::json_values::{fields, merge, set, take};
 
 /// The identifiers of a CloudFormation stack's resource in API calls: name, id and ARN.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ResourceIdentity {
+pub struct StackResourceIdentifiers {
     /// The resource's physical name, chosen before the resource is created.
     pub name: String,
     /// The id that the service assigns, for some types.
@@ -31,7 +31,7 @@ pub struct ResourceApiRequest {
     pub input: Value,
 }
 
-impl ResourceType {
+impl ResourceTypeDefinition {
     pub(super) fn parameters(&self, call: &ApiCallDefinition) -> &'static BTreeSet<String> {
         &FACTS.operations[&format!("{}:{}", call.api.as_ref().unwrap_or(&self.api), call.call)]
     }
@@ -39,7 +39,7 @@ impl ResourceType {
     pub(super) fn request(
         &self,
         call: &ApiCallDefinition,
-        identity: &ResourceIdentity,
+        identity: &StackResourceIdentifiers,
         settings: &Value,
         item: &Value,
     ) -> ResourceApiRequest {
@@ -62,7 +62,7 @@ impl ResourceType {
     #[must_use]
     pub fn reading(
         &self,
-        identity: &ResourceIdentity,
+        identity: &StackResourceIdentifiers,
         settings: &Value,
     ) -> Option<ResourceApiRequest> {
         let call = self
@@ -76,7 +76,7 @@ impl ResourceType {
     #[must_use]
     pub fn system_tagging(
         &self,
-        identity: &ResourceIdentity,
+        identity: &StackResourceIdentifiers,
         tags: Value,
     ) -> Option<ResourceApiRequest> {
         let call = self
@@ -92,8 +92,8 @@ impl ResourceType {
 
     /// The identity of a resource that an import names.
     #[must_use]
-    pub fn imported_identity(&self, identifier: &str) -> ResourceIdentity {
-        ResourceIdentity {
+    pub fn imported_identity(&self, identifier: &str) -> StackResourceIdentifiers {
+        StackResourceIdentifiers {
             name: if self.is_lower_case {
                 identifier.to_lowercase()
             } else {
@@ -110,7 +110,7 @@ impl ResourceType {
     #[must_use]
     pub fn deletion(
         &self,
-        identity: &ResourceIdentity,
+        identity: &StackResourceIdentifiers,
         settings: &Value,
         description: &Value,
         snapshot: Option<&str>,

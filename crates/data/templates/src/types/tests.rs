@@ -4,17 +4,29 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{LiveResource, ResourceIdentity, ResourceType, SettingValues};
+use super::{
+    LiveResourceDescription, ResourceTypeDefinition, SettingValues, StackResourceIdentifiers,
+};
 
-fn of(kind: &str) -> &'static ResourceType {
-    ResourceType::named(&format!("AWS::{kind}")).unwrap()
+fn of(kind: &str) -> &'static ResourceTypeDefinition {
+    ResourceTypeDefinition::named(&format!("AWS::{kind}")).unwrap()
 }
 
 /// The inputs of all calls from one state of the settings to another.
-fn calls(own: &ResourceType, mut applied: Value, wanted: &Value, is_final: bool) -> Vec<Value> {
+fn calls(
+    own: &ResourceTypeDefinition,
+    mut applied: Value,
+    wanted: &Value,
+    is_final: bool,
+) -> Vec<Value> {
     let mut all = Vec::new();
     while let Some(step) = own
-        .next_step(&ResourceIdentity::default(), &applied, wanted, is_final)
+        .next_step(
+            &StackResourceIdentifiers::default(),
+            &applied,
+            wanted,
+            is_final,
+        )
         .unwrap()
     {
         all.extend(step.request.map(|it| json!({ it.operation: it.input })));
@@ -126,8 +138,11 @@ fn a_rollback_keeps_an_upgrade_with_its_parameter_group_and_puts_back_the_rest()
     let stable = json!({ "Engine": "postgres", "EngineVersion": "15" });
     let wanted = json!({ "Engine": "postgres", "EngineVersion": "17", "DBParameterGroupName": "new", "MultiAZ": true });
     let live = json!({ "EngineVersion": "15.4", "DBParameterGroups": [{ "DBParameterGroupName": "default" }], "MultiAZ": false });
-    let former =
-        own.read_before_update(&mut stable.clone(), &wanted, LiveResource::described(live));
+    let former = own.read_before_update(
+        &mut stable.clone(),
+        &wanted,
+        LiveResourceDescription::described(live),
+    );
     let target = own.rollback_target(&wanted, &stable, &former);
     assert_eq!(
         Vec::from_iter(target.kept.keys()),
@@ -148,7 +163,8 @@ fn a_rollback_keeps_an_upgrade_with_its_parameter_group_and_puts_back_the_rest()
 #[test]
 fn a_change_counts_as_made_only_if_the_resource_shows_it() {
     let own = of("RDS::DBInstance");
-    let live = |class: &str| LiveResource::described(json!({ "DBInstanceClass": class }));
+    let live =
+        |class: &str| LiveResourceDescription::described(json!({ "DBInstanceClass": class }));
     let [before, after] = ["small", "large"].map(|class| json!({ "DBInstanceClass": class }));
     let former = SettingValues::from([("DBInstanceClass".into(), json!("small"))]);
     for (class, is_made) in [("small", false), ("large", true)] {

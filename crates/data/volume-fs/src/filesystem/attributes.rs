@@ -10,7 +10,7 @@ use crate::write_batch::{AtomicWriteBatch, zeros};
 
 /// The attributes to change. Absent fields stay as they are.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct SetAttributes {
+pub struct AttributeChanges {
     /// Permission bits; the file type bits are ignored.
     pub mode: Option<u32>,
     /// Owner.
@@ -39,7 +39,11 @@ impl FileSystem {
     ///
     /// # Errors
     /// When there is no such file, or no space.
-    pub fn set_attributes(&self, ino: Ino, set: SetAttributes) -> Result<FileAttributes, FsError> {
+    pub fn set_attributes(
+        &self,
+        ino: Ino,
+        set: AttributeChanges,
+    ) -> Result<FileAttributes, FsError> {
         self.shared.change(|state, unit, now| {
             state.holds.end(ino.0);
             if let Some(size) = set.size {

@@ -9,11 +9,11 @@ use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError};
 
 use crate::error::FsError;
 use crate::inode::{ROOT, to_nanos};
-use crate::load;
+use crate::load_metadata;
 use crate::metadata::FsMetadata;
 use crate::write_batch::AtomicWriteBatch;
 
-type FailureCallback = Arc<dyn Fn(&PageIoError) + Send + Sync>;
+type IoFailureCallback = Arc<dyn Fn(&PageIoError) + Send + Sync>;
 
 /// Files, folders and links in the pages of a volume. Calls block; they come from many threads.
 pub struct FileSystem {
@@ -45,7 +45,7 @@ pub(crate) struct FileSystemInner {
     timer_idle: AtomicBool,
     holds_open: AtomicBool,
     closing: AtomicBool,
-    on_failure: Mutex<Option<FailureCallback>>,
+    on_failure: Mutex<Option<IoFailureCallback>>,
 }
 
 impl FileSystem {
@@ -54,7 +54,7 @@ impl FileSystem {
     /// # Errors
     /// When the pages cannot be written.
     pub fn format(pages: &Arc<dyn PageDevice>) -> Result<(), FsError> {
-        load::format(pages.as_ref(), to_nanos(SystemTime::now()))
+        load_metadata::format(pages.as_ref(), to_nanos(SystemTime::now()))
     }
 
     /// Opens the file system for reading and writing. Files that had no name any more are freed.
@@ -62,7 +62,7 @@ impl FileSystem {
     /// # Errors
     /// When the pages cannot be read, hold no file system, or a damaged one.
     pub fn open(pages: Arc<dyn PageDevice>) -> Result<FileSystem, FsError> {
-        let state = found(load::load(pages.as_ref())?)?;
+        let state = found(load_metadata::load(pages.as_ref())?)?;
         FileSystem::start(pages, state, false)
     }
 
@@ -71,7 +71,7 @@ impl FileSystem {
     /// # Errors
     /// As [`FileSystem::open`] and [`FileSystem::format`].
     pub fn open_or_format(pages: Arc<dyn PageDevice>) -> Result<FileSystem, FsError> {
-        if let Some(state) = load::load(pages.as_ref())? {
+        if let Some(state) = load_metadata::load(pages.as_ref())? {
             return FileSystem::start(pages, state, false);
         }
         FileSystem::format(&pages)?;
@@ -83,7 +83,7 @@ impl FileSystem {
     /// # Errors
     /// As [`FileSystem::open`].
     pub fn open_read_only(pages: Arc<dyn PageDevice>) -> Result<FileSystem, FsError> {
-        let state = found(load::load(pages.as_ref())?)?;
+        let state = found(load_metadata::load(pages.as_ref())?)?;
         FileSystem::start(pages, state, true)
     }
 
@@ -307,7 +307,7 @@ impl FileSystemInner {
 
     /// Reloads the file system's state from the volume, after a failed operation changed it in memory without reaching the log.
     fn reload(&self, state: &mut FsMetadata) {
-        let loaded = load::load(self.pages.as_ref());
+        let loaded = load_metadata::load(self.pages.as_ref());
         let mut fresh = match loaded {
             Ok(Some(fresh)) => fresh,
             Ok(None) => {

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use quorate_volume::protocol::PageId;
 
 use super::FileSystem;
-use crate::allocate::PageRun;
 use crate::error::FsError;
 use crate::inode::Ino;
 use crate::metadata::FsMetadata;
+use crate::page_allocator::PageRun;
 use crate::split_writes::{HOLD_MS_MAX, PendingSplitWrites};
 use crate::write_batch::{AtomicWriteBatch, zeros};
 

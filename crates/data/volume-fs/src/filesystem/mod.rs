@@ -7,13 +7,13 @@ mod attributes;
 mod core;
 mod data;
 mod fallocate_and_seek;
-mod folders;
+mod folder_listing;
 mod namespace;
 mod sync;
 
-pub use attributes::SetAttributes;
+pub use attributes::AttributeChanges;
 pub use core::{FileSystem, FsUsageStats};
 pub use fallocate_and_seek::{FallocateMode, SeekTarget};
-pub use folders::ListedDirEntry;
+pub use folder_listing::ListedDirEntry;
 pub use namespace::FileOwner;
 pub use namespace::RenameMode;

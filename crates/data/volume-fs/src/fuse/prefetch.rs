@@ -16,7 +16,7 @@ const QUEUE_MAX: usize = 16;
 
 /// Reads ahead on a background thread, which ends when this is dropped.
 pub(super) struct Prefetcher {
-    streams: Mutex<SequentialReads>,
+    streams: Mutex<SequentialReadStreams>,
     queue: SyncSender<(Ino, u64)>,
 }
 
@@ -54,15 +54,15 @@ impl Prefetcher {
 
 /// Recent sequential read streams, the newest first.
 #[derive(Default)]
-struct SequentialReads(VecDeque<SequentialRead>);
+struct SequentialReadStreams(VecDeque<SequentialReadStream>);
 
-struct SequentialRead {
+struct SequentialReadStream {
     ino: Ino,
     read: Range<u64>,
     next_step: u64,
 }
 
-impl SequentialReads {
+impl SequentialReadStreams {
     /// Records a read of a file, and returns the chunks to prefetch if the file is being read sequentially.
     fn note(&mut self, ino: Ino, read: Range<u64>) -> Range<u64> {
         let known = self
@@ -71,7 +71,7 @@ impl SequentialReads {
             .position(|stream| stream.ino == ino && stream.read.end == read.start);
         let mut stream = known
             .and_then(|at| self.0.remove(at))
-            .unwrap_or(SequentialRead {
+            .unwrap_or(SequentialReadStream {
                 ino,
                 read: read.clone(),
                 next_step: 0,
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     fn steps_after(blocks: impl Iterator<Item = u64>) -> Vec<u64> {
-        let mut streams = SequentialReads::default();
+        let mut streams = SequentialReadStreams::default();
         let bytes = STEP_BYTES / 4;
         blocks
             .flat_map(|block| streams.note(Ino::ROOT, block * bytes..(block + 1) * bytes))

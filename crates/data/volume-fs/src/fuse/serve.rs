@@ -24,7 +24,7 @@ use super::translate::{
     absent, allocation, empty, errno, ino, kind, permissions, sought, time, type_bits,
 };
 use crate::error::FsError;
-use crate::filesystem::{FileSystem, RenameMode, SetAttributes};
+use crate::filesystem::{AttributeChanges, FileSystem, RenameMode};
 use crate::inode::FileAttributes;
 
 const NAME_BYTES_MAX: u32 = 255;
@@ -117,7 +117,7 @@ impl Filesystem for FuseServer {
         reply: ReplyAttr,
     ) {
         self.moved_on(request);
-        let set = SetAttributes {
+        let set = AttributeChanges {
             mode: changes.mode.map(permissions),
             uid: changes.uid.map(|uid| self.stored_uid(uid)),
             gid: changes.gid,

@@ -10,5 +10,5 @@ mod promotion;
 mod sharing_rules;
 mod snapshot_switch;
 
-pub use sharing_rules::{FileSharingRules, SharedFileKind, SnapshotSwitchError};
+pub use sharing_rules::{FileRedundancyRule, FileSharingRules, SnapshotSwitchError};
 pub use snapshot_switch::ReaderFileSystem;

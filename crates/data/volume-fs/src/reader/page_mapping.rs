@@ -1,17 +1,17 @@
 //! Maps an Aurora reader instance's pages to the volume's pages that hold the same file blocks.
 
-use super::sharing_rules::{FileSharingRules, SharedFileKind};
-use crate::allocate::PageRun;
+use super::sharing_rules::{FileRedundancyRule, FileSharingRules};
 use crate::inode::ROOT;
 use crate::metadata::FsMetadata;
-use crate::page_map::PageMap;
+use crate::page_allocator::PageRun;
+use crate::page_range_map::PageRangeMap;
 
 /// Maps an Aurora reader instance's pages to the volume's pages that hold the same block of the same file.
 #[derive(Default)]
 pub(super) struct ReaderPageMapping {
-    pub(super) all: PageMap,
-    pub(super) of_log: PageMap,
-    pub(super) of_versioned: PageMap,
+    pub(super) all: PageRangeMap,
+    pub(super) of_log: PageRangeMap,
+    pub(super) of_versioned: PageRangeMap,
 }
 
 impl ReaderPageMapping {
@@ -40,12 +40,12 @@ impl ReaderPageMapping {
         found
     }
 
-    fn add(&mut self, first: u64, to: PageRun, kind: SharedFileKind) {
+    fn add(&mut self, first: u64, to: PageRun, kind: FileRedundancyRule) {
         self.all.insert(first, to);
         match kind {
-            SharedFileKind::Log => self.of_log.insert(first, to),
-            SharedFileKind::Versioned => self.of_versioned.insert(first, to),
-            SharedFileKind::Plain => {}
+            FileRedundancyRule::Log => self.of_log.insert(first, to),
+            FileRedundancyRule::Versioned => self.of_versioned.insert(first, to),
+            FileRedundancyRule::Plain => {}
         }
     }
 }
@@ -55,7 +55,7 @@ impl ReaderPageMapping {
 pub(super) fn shared_files(
     state: &FsMetadata,
     sharing: &FileSharingRules,
-) -> Vec<(String, u64, SharedFileKind)> {
+) -> Vec<(String, u64, FileRedundancyRule)> {
     let mut files = Vec::new();
     let mut folders = vec![(String::new(), ROOT)];
     while let Some((prefix, folder)) = folders.pop() {
@@ -83,7 +83,7 @@ pub(super) fn shared_files(
 }
 
 /// An identity mapping of the pages that hold metadata or belong to a file.
-pub(super) fn pages_in_use(state: &FsMetadata) -> PageMap {
+pub(super) fn pages_in_use(state: &FsMetadata) -> PageRangeMap {
     let extents = state.inodes.values().flat_map(|inode| inode.extents.iter());
     let runs = extents.map(|(_, extent)| extent.run());
     let runs = runs

@@ -16,17 +16,17 @@ use quorate_volume::protocol::PageId;
 use quorate_volume::{ConsistencyPointFlag, PageDevice};
 
 use super::page_mapping::{ReaderPageMapping, pages_in_use, shared_files};
-use super::sharing_rules::{SharedFileKind, SnapshotSwitchError};
+use super::sharing_rules::{FileRedundancyRule, SnapshotSwitchError};
 use super::snapshot_switch::{BATCH_PAGES, ReaderFileSystem};
-use crate::allocate::PageRun;
 use crate::block_mapping::orphan;
 use crate::error::FsError;
 use crate::filesystem::FileSystem;
 use crate::metadata::FsMetadata;
 use crate::overlay::{CheckpointPointerLocation, OverlayBaseLayer};
-use crate::page_map::PageMap;
+use crate::page_allocator::PageRun;
+use crate::page_range_map::PageRangeMap;
 use crate::write_batch::{AtomicWriteBatch, zeros};
-use crate::{load, superblock};
+use crate::{load_metadata, superblock};
 
 /// Maximum pages that a reader's promotion may write because the volume has no matching block. They are buffered in memory while
 /// clients wait.
@@ -47,7 +47,7 @@ impl ReaderFileSystem {
         let shared = &self.files.shared;
         let (mut ours, theirs) = (shared.lock_to_write()?, volume.shared.lock());
         let mut logs = shared_files(&theirs, &self.sharing);
-        logs.retain(|(_, _, kind)| *kind == SharedFileKind::Log);
+        logs.retain(|(_, _, kind)| *kind == FileRedundancyRule::Log);
         shared.apply(&mut ours, |ours, unit, _| {
             logs.iter()
                 .try_for_each(|(path, ino, _)| ours.make_like(unit, path, &theirs, *ino))
@@ -82,7 +82,7 @@ impl ReaderFileSystem {
         let counterparts = ReaderPageMapping::find(&ours, &theirs, &self.sharing);
         let kept = self.kept(&counterparts);
         let written = self.contents_to_write(&counterparts.all)?;
-        let mut next = load::empty(pages.as_ref(), Vec::new());
+        let mut next = load_metadata::empty(pages.as_ref(), Vec::new());
         let mut unit = AtomicWriteBatch::default();
         next.space = theirs.space.clone();
         superblock::write_head(&mut unit, pages.page_bytes());
@@ -152,9 +152,9 @@ impl ReaderFileSystem {
 
     /// Maps the reader's pages to the volume pages that stay in use after its promotion. Pages that the reader sees as zeros are
     /// left out.
-    fn kept(&self, counterparts: &ReaderPageMapping) -> PageMap {
+    fn kept(&self, counterparts: &ReaderPageMapping) -> PageRangeMap {
         let layers = self.overlay.layers();
-        let mut kept = PageMap::default();
+        let mut kept = PageRangeMap::default();
         let mut keep = |run: PageRun| {
             let new: Vec<PageRun> = kept
                 .pieces(run)
@@ -197,7 +197,7 @@ impl ReaderFileSystem {
     /// Reads the reader's pages that have no matching block in the volume, and so must be written at its promotion.
     fn contents_to_write(
         &self,
-        counterparts: &PageMap,
+        counterparts: &PageRangeMap,
     ) -> Result<BTreeMap<u64, Bytes>, SnapshotSwitchError> {
         let mut pages = self.unmatched(counterparts);
         {
@@ -258,7 +258,7 @@ impl FsMetadata {
         &mut self,
         unit: &mut AtomicWriteBatch,
         reader: &FsMetadata,
-        kept: &PageMap,
+        kept: &PageRangeMap,
         written: &BTreeMap<u64, Bytes>,
     ) -> Result<(), FsError> {
         for (&ino, inode) in &reader.inodes {

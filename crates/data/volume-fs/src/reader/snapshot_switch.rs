@@ -11,12 +11,12 @@ use quorate_volume::protocol::PageId;
 
 use super::page_mapping::{ReaderPageMapping, pages_in_use};
 use super::sharing_rules::{FileSharingRules, SnapshotSwitchError};
-use crate::allocate::PageRun;
 use crate::error::FsError;
 use crate::filesystem::FileSystem;
-use crate::overlay::{Overlay, OverlayBaseLayer};
+use crate::overlay::{CopyOnWriteOverlay, OverlayBaseLayer};
 use crate::overlay_pages::OverlayWriteSequence;
-use crate::page_map::PageMap;
+use crate::page_allocator::PageRun;
+use crate::page_range_map::PageRangeMap;
 
 /// The number of pages read in one batch while a reader instance moves to a newer volume snapshot.
 pub(super) const BATCH_PAGES: usize = 64;
@@ -30,7 +30,7 @@ const RESTING_PAGES_MAX: usize = 64 << 10;
 /// A reader instance's file system: a snapshot of the volume, below an overlay of local writes. Calls block.
 pub struct ReaderFileSystem {
     pub(super) files: Arc<FileSystem>,
-    pub(super) overlay: Arc<Overlay>,
+    pub(super) overlay: Arc<CopyOnWriteOverlay>,
     pub(super) sharing: FileSharingRules,
     pub(super) is_handing_over: AtomicBool,
     /// The writer's checkpoint pointer and the reader's local write sequence number, as of the reader's last switch to a newer
@@ -44,7 +44,7 @@ impl ReaderFileSystem {
     /// # Errors
     /// As [`FileSystem::open`].
     pub fn open(
-        overlay: Arc<Overlay>,
+        overlay: Arc<CopyOnWriteOverlay>,
         sharing: FileSharingRules,
     ) -> Result<ReaderFileSystem, FsError> {
         let files = Arc::new(FileSystem::open(overlay.clone())?);
@@ -142,7 +142,7 @@ impl ReaderFileSystem {
 
     /// The pages that a reader instance still reads from an older volume snapshot, and that have no matching file block in the new
     /// snapshot.
-    pub(super) fn unmatched(&self, counterparts: &PageMap) -> Vec<PageId> {
+    pub(super) fn unmatched(&self, counterparts: &PageRangeMap) -> Vec<PageId> {
         let layers = self.overlay.layers();
         let shared = layers.bases.iter().flat_map(|base| base.map.runs());
         let lacking = shared
@@ -155,7 +155,7 @@ impl ReaderFileSystem {
             .collect()
     }
 
-    fn copy_unmatched(&self, counterparts: &PageMap) -> Result<(), SnapshotSwitchError> {
+    fn copy_unmatched(&self, counterparts: &PageRangeMap) -> Result<(), SnapshotSwitchError> {
         for batch in self.unmatched(counterparts).chunks(BATCH_PAGES) {
             let read = self.overlay.read_many(batch)?;
             let mut layers = self.overlay.layers_mut();

@@ -1,5 +1,5 @@
 //! Test helpers, which other crates' tests also use.
 
-mod memory_pages;
+mod in_memory_volume;
 
-pub use memory_pages::MemoryPages;
+pub use in_memory_volume::InMemoryVolume;

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use quorate_volume::PageDevice;
 use quorate_volume_fs::fuse::{MountError, MountOptions, MountedFileSystem, mount, supported};
-use quorate_volume_fs::testing::MemoryPages;
-use quorate_volume_fs::{FileSystem, Ino, SetAttributes};
+use quorate_volume_fs::testing::InMemoryVolume;
+use quorate_volume_fs::{AttributeChanges, FileSystem, Ino};
 
 /// Whether FUSE mounts work here. If not, prints the reason, and the test should be skipped.
 pub(crate) fn can_mount() -> bool {
@@ -26,9 +26,9 @@ pub(crate) fn open_as_owner(pages: Arc<dyn PageDevice>) -> Arc<FileSystem> {
     let file_system = FileSystem::open_or_format(pages).unwrap();
     let user = nix::unistd::geteuid();
     if !user.is_root() {
-        let owner = SetAttributes {
+        let owner = AttributeChanges {
             uid: Some(user.as_raw()),
-            ..SetAttributes::default()
+            ..AttributeChanges::default()
         };
         file_system.set_attributes(Ino::ROOT, owner).unwrap();
     }
@@ -49,14 +49,14 @@ pub(crate) fn unmount_when_idle(mounted: &mut MountedFileSystem) {
 }
 
 pub(crate) struct TestMount {
-    pub(crate) pages: Arc<MemoryPages>,
+    pub(crate) pages: Arc<InMemoryVolume>,
     mounted: Option<MountedFileSystem>,
     folder: tempfile::TempDir,
 }
 
 impl TestMount {
     /// Mounts the file system in these pages. Formats them first if they are empty.
-    pub(crate) fn new(pages: MemoryPages) -> TestMount {
+    pub(crate) fn new(pages: InMemoryVolume) -> TestMount {
         let folder = tempfile::Builder::new()
             .prefix("quorate-test-volume-fs-")
             .tempdir()
@@ -72,7 +72,7 @@ impl TestMount {
     }
 
     pub(crate) fn empty() -> TestMount {
-        TestMount::new(MemoryPages::new(8192, 1 << 20))
+        TestMount::new(InMemoryVolume::new(8192, 1 << 20))
     }
 
     pub(crate) fn mount(&mut self) {

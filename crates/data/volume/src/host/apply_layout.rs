@@ -11,7 +11,7 @@ use crate::store::{StoreLogEntry, StoreLogPosition};
 
 /// How a segment that a layout places on this node is initialized.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SegmentInit {
+pub enum SegmentInitMode {
     /// The cluster catalog lists the segment as already created, so it should be on this node's disk.
     Made,
     /// The segment starts empty.
@@ -51,7 +51,7 @@ impl SegmentHost {
     pub async fn arrange(
         &self,
         layout: &VolumeLayout,
-        birth: impl Fn(GroupIndex, u32) -> SegmentInit,
+        birth: impl Fn(GroupIndex, u32) -> SegmentInitMode,
     ) -> Result<Vec<SegmentId>, SegmentHostError> {
         let mut made = Vec::new();
         let mut last = None;
@@ -71,12 +71,12 @@ impl SegmentHost {
                     copy,
                 };
                 let position = match birth(*index, copy) {
-                    SegmentInit::Made => {
+                    SegmentInitMode::Made => {
                         self.serve(&segment)?;
                         None
                     }
-                    SegmentInit::Empty => Some(self.make(&segment, layout)?),
-                    SegmentInit::Fork(fork) => self.make_fork(&segment, &fork, layout).await?,
+                    SegmentInitMode::Empty => Some(self.make(&segment, layout)?),
+                    SegmentInitMode::Fork(fork) => self.make_fork(&segment, &fork, layout).await?,
                 };
                 if let Some(position) = position {
                     last = last.max(Some(position));

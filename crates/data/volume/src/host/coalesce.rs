@@ -9,7 +9,7 @@ use quorate_base::BoxedFuture;
 use crate::host::hosted_segment::HostedSegment;
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{ChangesToPersist, Lsn, PageId, SegmentId, SegmentPagesAction, VolumeId};
-use crate::store::{LsnsToRetain, StoreError};
+use crate::store::{LsnsToRetain, SegmentStoreError};
 
 /// Interval between polls for records to coalesce.
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -142,7 +142,7 @@ impl SegmentHost {
         let done = tokio::task::spawn_blocking(move || store.coalesce(&segment, up_to, &keep));
         match done.await.expect("coalescing does not panic") {
             Ok(base) => cell.lock().core.rebase(base),
-            Err(StoreError::BadPage { page, version, .. }) => {
+            Err(SegmentStoreError::BadPage { page, version, .. }) => {
                 if let Err(e) = self.repair_page(cell, page, version).await {
                     tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
                 }
@@ -171,7 +171,7 @@ impl SegmentHost {
             match folding.await.expect("folding does not panic") {
                 Ok(Some(page)) => drop(next.insert(cell.id.clone(), page)),
                 Ok(None) => {}
-                Err(StoreError::BadPage { page, version, .. }) => {
+                Err(SegmentStoreError::BadPage { page, version, .. }) => {
                     if let Err(e) = self.repair_page(&cell, page, version).await {
                         tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
                     }
@@ -204,7 +204,7 @@ impl SegmentHost {
     ///
     /// # Errors
     /// When the store has stopped, or a segment is dropped meanwhile.
-    pub async fn scrub_volume(&self, volume: &VolumeId) -> Result<usize, StoreError> {
+    pub async fn scrub_volume(&self, volume: &VolumeId) -> Result<usize, SegmentStoreError> {
         let mut found = 0;
         for cell in self.cells().iter().filter(|cell| cell.id.volume == *volume) {
             let mut next = Some(PageId(0));
@@ -221,7 +221,7 @@ impl SegmentHost {
         &self,
         cell: &Arc<HostedSegment>,
         from: PageId,
-    ) -> Result<(usize, Option<PageId>), StoreError> {
+    ) -> Result<(usize, Option<PageId>), SegmentStoreError> {
         let (store, segment) = (self.store.clone(), cell.id.clone());
         let polled =
             tokio::task::spawn_blocking(move || store.scrub(&segment, from, SCRUBBED_PAGES));

@@ -10,10 +10,10 @@ use quorate_base::BoxedFuture;
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::rebuild::CALL_TIMEOUT;
 use crate::host::segment_host::SegmentHost;
-use crate::layout::SegmentLocation;
+use crate::layout::SegmentNodeAddress;
 use crate::protocol::{SegmentId, SegmentPagesAction};
 use crate::segment_rpc::{
-    PULL, PulledRecords, RecordPullRequest, RecordPullResponse, SegmentError,
+    PULL, PulledRecords, RecordPullRequest, RecordPullResponse, SegmentRpcError,
 };
 use crate::store::RecordsAfterLsn;
 
@@ -77,7 +77,7 @@ impl SegmentHost {
         &self,
         cell: &HostedSegment,
         timeout: Duration,
-    ) -> Vec<(SegmentId, SegmentLocation)> {
+    ) -> Vec<(SegmentId, SegmentNodeAddress)> {
         let mut without_gain = 0;
         let mut in_pages = Vec::new();
         let peers = self.peers(&cell.id);
@@ -118,7 +118,7 @@ impl SegmentHost {
         &self,
         cell: &HostedSegment,
         pulled: PulledRecords,
-    ) -> Result<bool, SegmentError> {
+    ) -> Result<bool, SegmentRpcError> {
         let mut state = cell.lock();
         let before = state.core.scl();
         let headers = pulled.records.iter().map(|record| &record.header);

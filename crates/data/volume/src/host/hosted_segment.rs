@@ -9,10 +9,12 @@ use tokio::time::Instant;
 
 use crate::host::lsn_timestamps::DurableLsnTimes;
 use crate::protocol::{
-    ChangesToPersist, Lsn, RedoRecord, SegmentId, SegmentState, SegmentStateMachine,
+    ChangesToPersist, Lsn, RedoRecord, SegmentId, SegmentProtocolState, SegmentStateMachine,
 };
-use crate::segment_rpc::SegmentError;
-use crate::store::{SegmentAtStartup, SegmentStore, StoreError, StoreLogEntry, StoreLogPosition};
+use crate::segment_rpc::SegmentRpcError;
+use crate::store::{
+    SegmentAtStartup, SegmentStore, SegmentStoreError, StoreLogEntry, StoreLogPosition,
+};
 
 /// First byte of a stored state: its version.
 const STATE_VERSION: u8 = 1;
@@ -62,7 +64,7 @@ pub(super) struct HostedSegmentState {
 /// A segment's persistent state, besides its records.
 #[derive(Default, Serialize, Deserialize)]
 struct PersistedSegmentState {
-    state: SegmentState,
+    state: SegmentProtocolState,
     damaged: bool,
 }
 
@@ -136,7 +138,7 @@ impl HostedSegment {
         store: &SegmentStore,
         stored: &ChangesToPersist,
         records: &[RedoRecord],
-    ) -> Result<(), SegmentError> {
+    ) -> Result<(), SegmentRpcError> {
         let mut entries = Vec::with_capacity(stored.records.len() + 1);
         if stored.state {
             entries.push(StoreLogEntry::State {
@@ -176,17 +178,17 @@ impl HostedSegment {
 
 impl HostedSegmentState {
     /// The segment's protocol state machine, or an error if the segment has failed.
-    pub(super) fn healthy_core(&mut self) -> Result<&mut SegmentStateMachine, SegmentError> {
+    pub(super) fn healthy_core(&mut self) -> Result<&mut SegmentStateMachine, SegmentRpcError> {
         match &self.trouble {
-            Some(trouble) => Err(SegmentError::Disk(trouble.clone())),
+            Some(trouble) => Err(SegmentRpcError::Disk(trouble.clone())),
             None => Ok(&mut self.core),
         }
     }
 
     /// The protocol state, or an error if the segment is too damaged to count in a recovery.
-    pub(super) fn undamaged(&mut self) -> Result<&mut SegmentStateMachine, SegmentError> {
+    pub(super) fn undamaged(&mut self) -> Result<&mut SegmentStateMachine, SegmentRpcError> {
         if self.damaged {
-            return Err(SegmentError::Disk(String::from(DAMAGED)));
+            return Err(SegmentRpcError::Disk(String::from(DAMAGED)));
         }
         self.healthy_core()
     }
@@ -219,11 +221,11 @@ impl HostedSegmentState {
     }
 }
 
-pub(super) fn disk(e: &StoreError) -> SegmentError {
+pub(super) fn disk(e: &SegmentStoreError) -> SegmentRpcError {
     match e {
-        StoreError::TooOld { .. } => SegmentError::TooOld,
-        StoreError::UnknownSegment(_) => SegmentError::Elsewhere,
-        other => SegmentError::Disk(other.to_string()),
+        SegmentStoreError::TooOld { .. } => SegmentRpcError::TooOld,
+        SegmentStoreError::UnknownSegment(_) => SegmentRpcError::Elsewhere,
+        other => SegmentRpcError::Disk(other.to_string()),
     }
 }
 

@@ -6,7 +6,7 @@ use crate::host::hosted_segment::disk;
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{Lsn, PageId};
 use crate::segment_rpc::{
-    ChangedPagesResponse, PageIdBatch, PageListRequest, PageListResponse, SegmentError,
+    ChangedPagesResponse, PageIdBatch, PageListRequest, PageListResponse, SegmentRpcError,
 };
 
 /// Maximum pages listed in one response. They are encoded as ranges.
@@ -34,7 +34,7 @@ impl SegmentHost {
             let mut state = cell.lock();
             let core = state.healthy_core()?;
             if !core.reaches(from.at) {
-                return Err(SegmentError::Behind(core.scl()));
+                return Err(SegmentRpcError::Behind(core.scl()));
             }
         }
         let store = self.store.clone();

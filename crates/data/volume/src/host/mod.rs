@@ -6,8 +6,8 @@ mod coalesce;
 mod gossip;
 mod hosted_segment;
 mod list_pages;
+mod log_only_segments;
 mod lsn_timestamps;
-mod page_holder;
 mod pinned_lsns;
 mod rebuild;
 mod repair;
@@ -15,6 +15,6 @@ mod rpc_handlers;
 mod segment_clone;
 mod segment_host;
 
-pub use apply_layout::SegmentInit;
+pub use apply_layout::SegmentInitMode;
 pub use segment_clone::CloneOrigin;
 pub use segment_host::{SegmentHost, SegmentHostError};

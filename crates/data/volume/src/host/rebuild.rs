@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::segment_host::SegmentHost;
-use crate::layout::SegmentLocation;
+use crate::layout::SegmentNodeAddress;
 use crate::protocol::{
-    ChangesToPersist, DurablePoint, GossipPull, Lsn, PageId, SegmentId, SegmentPagesAction,
-    TruncationHistory,
+    AnnouncedDurablePoint, ChangesToPersist, GossipPullMessage, Lsn, PageId, SegmentId,
+    SegmentPagesAction, TruncationHistory,
 };
 use crate::segment_rpc::{
     COPY, CopiedPages, PULL, PageCopyRequest, PageCopyResponse, RecordPullRequest,
-    RecordPullResponse, STATUS, SegmentError, SegmentStatus,
+    RecordPullResponse, STATUS, SegmentRpcError, SegmentStatus,
 };
 
 /// Longest wait for a peer's answer.
@@ -26,7 +26,7 @@ impl SegmentHost {
     pub(super) async fn fill(
         &self,
         cell: &Arc<HostedSegment>,
-        peers: &[(SegmentId, SegmentLocation)],
+        peers: &[(SegmentId, SegmentNodeAddress)],
     ) -> bool {
         let _rebasing = cell.rebasing.lock().await;
         if matches!(
@@ -59,7 +59,7 @@ impl SegmentHost {
         &self,
         cell: &HostedSegment,
         peer: &SegmentId,
-        place: &SegmentLocation,
+        place: &SegmentNodeAddress,
     ) -> bool {
         if place.node == self.own && !self.has_pages(peer) {
             return false;
@@ -77,8 +77,8 @@ impl SegmentHost {
         &self,
         cell: &Arc<HostedSegment>,
         peer: &SegmentId,
-        place: &SegmentLocation,
-    ) -> Result<(), SegmentError> {
+        place: &SegmentNodeAddress,
+    ) -> Result<(), SegmentRpcError> {
         let mut from = PageId(0);
         let mut base = None;
         loop {
@@ -89,14 +89,15 @@ impl SegmentHost {
             let call = self
                 .caller
                 .call(&place.node, place.address, COPY, &question, CALL_TIMEOUT);
-            let answer: PageCopyResponse =
-                call.await.map_err(|e| SegmentError::Disk(e.to_string()))?;
+            let answer: PageCopyResponse = call
+                .await
+                .map_err(|e| SegmentRpcError::Disk(e.to_string()))?;
             let copied = answer?;
             let first = base.is_none();
             let is_ahead = copied.pages.iter().any(|(_, lsn, _)| *lsn > copied.base);
             if *base.get_or_insert(copied.base) != copied.base || is_ahead {
                 let why = String::from("the peer has coalesced while its pages were copied");
-                return Err(SegmentError::Disk(why));
+                return Err(SegmentRpcError::Disk(why));
             }
             let count = copied.pages.len() as u64;
             let next = copied.next;
@@ -136,10 +137,10 @@ impl SegmentHost {
         &self,
         cell: &Arc<HostedSegment>,
         peer: &SegmentId,
-        place: &SegmentLocation,
+        place: &SegmentNodeAddress,
         base: Lsn,
-    ) -> Result<(), SegmentError> {
-        let pull = GossipPull {
+    ) -> Result<(), SegmentRpcError> {
+        let pull = GossipPullMessage {
             scl: base,
             ..cell.lock().core.pull()
         };
@@ -150,13 +151,14 @@ impl SegmentHost {
         let call = self
             .caller
             .call(&place.node, place.address, PULL, &question, CALL_TIMEOUT);
-        let answer: RecordPullResponse =
-            call.await.map_err(|e| SegmentError::Disk(e.to_string()))?;
+        let answer: RecordPullResponse = call
+            .await
+            .map_err(|e| SegmentRpcError::Disk(e.to_string()))?;
         let pulled = answer?;
         // The copied pages are as of the LSN `base`. The peer's durable LSN (VDL) may be lower, if another segment on the peer's
         // node served those pages.
         if pulled.complete.vdl < base {
-            return Err(SegmentError::Behind(pulled.complete.tail));
+            return Err(SegmentRpcError::Behind(pulled.complete.tail));
         }
         self.learn(cell, pulled.history.as_ref(), pulled.complete)
             .await
@@ -168,8 +170,8 @@ impl SegmentHost {
         &self,
         cell: &Arc<HostedSegment>,
         history: Option<&TruncationHistory>,
-        complete: DurablePoint,
-    ) -> Result<(), SegmentError> {
+        complete: AnnouncedDurablePoint,
+    ) -> Result<(), SegmentRpcError> {
         let handed = {
             let mut state = cell.lock();
             let core = state.healthy_core()?;

@@ -8,7 +8,7 @@ use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::rebuild::CALL_TIMEOUT;
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{Lsn, PageId};
-use crate::segment_rpc::{PageReadRequest, PageReadResponse, READ, SegmentError};
+use crate::segment_rpc::{PageReadRequest, PageReadResponse, READ, SegmentRpcError};
 
 impl SegmentHost {
     pub(super) async fn repair_page(
@@ -16,11 +16,11 @@ impl SegmentHost {
         cell: &Arc<HostedSegment>,
         page: PageId,
         version: Lsn,
-    ) -> Result<(), SegmentError> {
+    ) -> Result<(), SegmentRpcError> {
         tracing::warn!(segment = %cell.id, %page, %version, "a page is damaged and is fetched from a peer");
         // Fail instead of waiting for the lock: a peer whose copy is damaged too would request the page back, and deadlock.
         let Ok(_one) = cell.mending.try_lock() else {
-            return Err(SegmentError::Disk(format!("page {page} is damaged")));
+            return Err(SegmentRpcError::Disk(format!("page {page} is damaged")));
         };
         let _hurry = self.store.suspend_throttling();
         // Ask peers for the page as of the damaged version's LSN, and then as of the newest LSN. They may no longer serve the older
@@ -46,7 +46,7 @@ impl SegmentHost {
                 return Ok(());
             }
         }
-        Err(SegmentError::Disk(format!(
+        Err(SegmentRpcError::Disk(format!(
             "page {page} is damaged, and no peer has it as it was at {version}"
         )))
     }

@@ -11,9 +11,9 @@ use crate::host::segment_host::SegmentHost;
 use crate::protocol::{Lsn, PageId, SegmentId, without_zeros};
 use crate::segment_rpc::{
     AdoptTruncationsRequest, AppendAck, AppendRequest, PageReadRequest, PageReadResponse,
-    SealRequest, SealResponse, SegmentError, SegmentReportRequest,
+    SealRequest, SealResponse, SegmentReportRequest, SegmentRpcError,
 };
-use crate::store::{StoreError, StoreLogPosition};
+use crate::store::{SegmentStoreError, StoreLogPosition};
 
 impl SegmentHost {
     /// Handles an append RPC. The work before the first await runs in the order in which the RPCs arrive.
@@ -48,7 +48,7 @@ impl SegmentHost {
         &self,
         segment: &SegmentId,
         to: &AppendRequest,
-    ) -> Result<(Lsn, StoreLogPosition), SegmentError> {
+    ) -> Result<(Lsn, StoreLogPosition), SegmentRpcError> {
         let cell = self.cell(segment)?;
         let mut state = cell.lock();
         let mut stored = state.healthy_core()?.append(&to.append)?;
@@ -143,7 +143,7 @@ impl SegmentHost {
                 Err(e) => return Ok(Err(e)),
             };
             if !core.reaches(from.at) {
-                return Ok(Err(SegmentError::Behind(core.scl())));
+                return Ok(Err(SegmentRpcError::Behind(core.scl())));
             }
         }
         let mut pages = Vec::with_capacity(from.pages.len());
@@ -154,7 +154,7 @@ impl SegmentHost {
             pages.extend(read);
             match why {
                 None => {}
-                Some(StoreError::BadPage { page, version, .. }) => {
+                Some(SegmentStoreError::BadPage { page, version, .. }) => {
                     if let Err(e) = self.repair_page(&cell, page, version).await {
                         return Ok(Err(e));
                     }
@@ -171,7 +171,7 @@ impl SegmentHost {
         cell: &Arc<HostedSegment>,
         pages: Vec<PageId>,
         at: Lsn,
-    ) -> (Vec<Bytes>, Option<StoreError>) {
+    ) -> (Vec<Bytes>, Option<SegmentStoreError>) {
         let store = self.store.clone();
         let segment = cell.id.clone();
         let reading = tokio::task::spawn_blocking(move || {

@@ -4,10 +4,11 @@ use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::segment_host::{SegmentHost, SegmentHostError};
 use crate::layout::VolumeLayout;
 use crate::protocol::{
-    DurablePoint, Lsn, RedoRecord, SegmentId, SegmentState, SegmentStateMachine, TruncationHistory,
+    AnnouncedDurablePoint, Lsn, RedoRecord, SegmentId, SegmentProtocolState, SegmentStateMachine,
+    TruncationHistory,
 };
-use crate::segment_rpc::{PinLsnRequest, RetentionScope, SegmentError};
-use crate::store::{RecordsAfterLsn, StoreError, StoreLogEntry, StoreLogPosition};
+use crate::segment_rpc::{LsnPinScope, PinLsnRequest, SegmentRpcError};
+use crate::store::{RecordsAfterLsn, SegmentStoreError, StoreLogEntry, StoreLogPosition};
 
 /// Maximum bytes of a source segment's records that cloning copies in one append.
 const RECORDS_BYTES_MAX: usize = 4 << 20;
@@ -18,7 +19,7 @@ pub struct CloneOrigin {
     /// The segment to clone, which is on the same node.
     pub source: SegmentId,
     /// The clone point: a durable LSN (VDL) of the source volume, and the group's last record at or below it.
-    pub complete: DurablePoint,
+    pub complete: AnnouncedDurablePoint,
     /// The id of the read view that pins the clone point until all segments are cloned.
     pub view: u64,
     /// Whether the segment may start empty if it cannot be cloned. That is allowed once a write quorum of its group exists, from
@@ -78,14 +79,14 @@ impl SegmentHost {
         segment: &SegmentId,
         fork: &CloneOrigin,
         layout: &VolumeLayout,
-    ) -> Result<StoreLogPosition, SegmentError> {
+    ) -> Result<StoreLogPosition, SegmentRpcError> {
         let _hurry = self.store.suspend_throttling();
         let tail = fork.complete.tail;
         self.holds.take(PinLsnRequest {
             volume: fork.source.volume.clone(),
             view: fork.view,
             at: Some(fork.complete.vdl),
-            keeps: RetentionScope::Records,
+            keeps: LsnPinScope::Records,
         });
         // A clone shares its source's coalesced pages, and copies the remaining log records.
         let is_log_only = !self.has_pages(&fork.source) && self.has_forked_sibling(segment);
@@ -114,7 +115,7 @@ impl SegmentHost {
             }
             Ok(())
         });
-        let forked: Result<(), StoreError> = forked.await.expect("forking does not panic");
+        let forked: Result<(), SegmentStoreError> = forked.await.expect("forking does not panic");
         forked.map_err(|e| disk(&e))?;
         let mut headers = Vec::new();
         let mut after = base;
@@ -129,16 +130,16 @@ impl SegmentHost {
             let position = self.store.append(entries.collect()).map_err(|e| disk(&e))?;
             self.store.synced(position).await.map_err(|e| disk(&e))?;
         }
-        let state = SegmentState {
+        let state = SegmentProtocolState {
             promised: source.history.epoch(),
             history: source.history,
             complete: fork.complete,
-            ..SegmentState::default()
+            ..SegmentProtocolState::default()
         };
         let core = SegmentStateMachine::restore(state, base, headers);
         if core.scl() != tail {
             let why = format!("its records end at {}", core.scl());
-            return Err(SegmentError::Disk(why));
+            return Err(SegmentRpcError::Disk(why));
         }
         let bytes = HostedSegment::first_state(&core);
         let segment = segment.clone();
@@ -147,20 +148,20 @@ impl SegmentHost {
     }
 
     /// Checks that the source segment has all records up to the clone point, and nothing newer in its pages.
-    fn find_source(&self, fork: &CloneOrigin) -> Result<CloneSourceState, SegmentError> {
-        let DurablePoint { vdl, tail } = fork.complete;
+    fn find_source(&self, fork: &CloneOrigin) -> Result<CloneSourceState, SegmentRpcError> {
+        let AnnouncedDurablePoint { vdl, tail } = fork.complete;
         let cell = self.cell(&fork.source)?;
         let mut state = cell.lock();
         if state.filling.is_some() {
             let why = "it is being filled from a peer";
-            return Err(SegmentError::Disk(String::from(why)));
+            return Err(SegmentRpcError::Disk(String::from(why)));
         }
         let core = state.undamaged()?;
         if !core.reaches(tail) {
-            return Err(SegmentError::Behind(core.scl()));
+            return Err(SegmentRpcError::Behind(core.scl()));
         }
         if core.base() > tail {
-            return Err(SegmentError::TooOld);
+            return Err(SegmentRpcError::TooOld);
         }
         Ok(CloneSourceState {
             base: core.base(),
@@ -173,13 +174,13 @@ impl SegmentHost {
         &self,
         segment: &SegmentId,
         layout: &VolumeLayout,
-    ) -> Result<(), SegmentError> {
+    ) -> Result<(), SegmentRpcError> {
         let left = self.cell(segment).ok();
         if let Some(cell) = left {
             let mut state = cell.lock();
             if state.filling.is_some() || state.pulling {
                 let why = "what is left of it is being filled from a peer";
-                return Err(SegmentError::Disk(String::from(why)));
+                return Err(SegmentRpcError::Disk(String::from(why)));
             }
             state.trouble = Some(String::from("it is being rebuilt"));
         }
@@ -206,7 +207,7 @@ impl SegmentHost {
         source: &SegmentId,
         after: Lsn,
         tail: Lsn,
-    ) -> Result<Vec<RedoRecord>, SegmentError> {
+    ) -> Result<Vec<RedoRecord>, SegmentRpcError> {
         let store = self.store.clone();
         let source = source.clone();
         let read =
@@ -217,7 +218,7 @@ impl SegmentHost {
                 records.retain(|record| record.header.lsn <= tail);
                 Ok(records)
             }
-            RecordsAfterLsn::Gone { .. } => Err(SegmentError::TooOld),
+            RecordsAfterLsn::Gone { .. } => Err(SegmentRpcError::TooOld),
         }
     }
 }

@@ -9,20 +9,20 @@ use std::sync::{Arc, Mutex, RwLock};
 use tokio::sync::Notify;
 
 use quorate_base::NodeId;
-use quorate_region::transport::{RpcClient, RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::pinned_lsns::PinnedLsns;
-use crate::layout::{SegmentLocation, VolumeLayout};
+use crate::layout::{SegmentNodeAddress, VolumeLayout};
 use crate::protocol::{SegmentId, VolumeId};
 use crate::segment_rpc::{
     ADOPT, APPEND, AdoptTruncationsRequest, AppendRequest, COPY, HOLD, IS_UNVERIFIED, LIST,
     LIST_CHANGES, LastRecordRequest, LsnTimestampsRequest, PULL, PageCopyRequest, PageListRequest,
     PageReadRequest, PinLsnRequest, READ, RecordPullRequest, SEAL, STATUS, SURVEY, SealRequest,
-    SegmentError, SegmentReportRequest, SegmentStatus, TAIL, TIMES,
+    SegmentReportRequest, SegmentRpcError, SegmentStatus, TAIL, TIMES,
 };
 use crate::store::{
-    SegmentAtStartup, SegmentStore, SegmentStoreOptions, StoreError, StoreLogEntry,
+    SegmentAtStartup, SegmentStore, SegmentStoreError, SegmentStoreOptions, StoreLogEntry,
 };
 
 /// Why a node cannot hold segments.
@@ -30,7 +30,7 @@ use crate::store::{
 pub enum SegmentHostError {
     /// The node's log or page store cannot be opened.
     #[error("the segments of this node cannot be opened: {0}")]
-    Store(#[from] StoreError),
+    Store(#[from] SegmentStoreError),
 }
 
 /// The segments of one node.
@@ -82,75 +82,105 @@ impl SegmentHost {
     /// Registers the RPC handlers for writers, readers and peers.
     pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         let host = self.clone();
-        router.on(APPEND, move |from: RpcPeer, to: AppendRequest| {
-            host.clone().append(to, from.is_on_lane())
-        });
+        router.on(
+            APPEND,
+            move |from: AuthenticatedRpcCaller, to: AppendRequest| {
+                host.clone().append(to, from.is_on_lane())
+            },
+        );
         let host = self.clone();
-        router.on(SEAL, move |_: RpcPeer, of: SealRequest| {
+        router.on(SEAL, move |_: AuthenticatedRpcCaller, of: SealRequest| {
             host.clone().seal(of)
         });
         let host = self.clone();
-        router.on(IS_UNVERIFIED, move |_: RpcPeer, segment: SegmentId| {
-            let is_unverified = host
-                .cell(&segment)
-                .is_ok_and(|cell| cell.lock().is_unverified);
-            async move { Ok(is_unverified) }
-        });
+        router.on(
+            IS_UNVERIFIED,
+            move |_: AuthenticatedRpcCaller, segment: SegmentId| {
+                let is_unverified = host
+                    .cell(&segment)
+                    .is_ok_and(|cell| cell.lock().is_unverified);
+                async move { Ok(is_unverified) }
+            },
+        );
         let host = self.clone();
-        router.on(SURVEY, move |_: RpcPeer, of: SegmentReportRequest| {
-            host.clone().survey(of)
-        });
+        router.on(
+            SURVEY,
+            move |_: AuthenticatedRpcCaller, of: SegmentReportRequest| host.clone().survey(of),
+        );
         let host = self.clone();
-        router.on(ADOPT, move |_: RpcPeer, by: AdoptTruncationsRequest| {
-            host.clone().adopt(by)
-        });
+        router.on(
+            ADOPT,
+            move |_: AuthenticatedRpcCaller, by: AdoptTruncationsRequest| host.clone().adopt(by),
+        );
         let host = self.clone();
-        router.on(READ, move |_: RpcPeer, from: PageReadRequest| {
-            host.clone().read(from)
-        });
+        router.on(
+            READ,
+            move |_: AuthenticatedRpcCaller, from: PageReadRequest| host.clone().read(from),
+        );
         let host = self.clone();
-        router.on(LIST, move |_: RpcPeer, from: PageListRequest| {
-            host.clone().list(from)
-        });
+        router.on(
+            LIST,
+            move |_: AuthenticatedRpcCaller, from: PageListRequest| host.clone().list(from),
+        );
         let host = self.clone();
-        router.on(LIST_CHANGES, move |_: RpcPeer, (from, since)| {
-            host.clone().list_changes(from, since)
-        });
+        router.on(
+            LIST_CHANGES,
+            move |_: AuthenticatedRpcCaller, (from, since)| host.clone().list_changes(from, since),
+        );
         let host = self.clone();
-        router.on(PULL, move |_: RpcPeer, from: RecordPullRequest| {
-            host.clone().give_records(from)
-        });
+        router.on(
+            PULL,
+            move |_: AuthenticatedRpcCaller, from: RecordPullRequest| {
+                host.clone().give_records(from)
+            },
+        );
         let host = self.clone();
-        router.on(COPY, move |_: RpcPeer, from: PageCopyRequest| {
-            host.clone().give_pages(from)
-        });
+        router.on(
+            COPY,
+            move |_: AuthenticatedRpcCaller, from: PageCopyRequest| host.clone().give_pages(from),
+        );
         let host = self.clone();
-        router.on(HOLD, move |_: RpcPeer, hold: PinLsnRequest| {
-            host.holds.take(hold);
-            async { Ok(()) }
-        });
+        router.on(
+            HOLD,
+            move |_: AuthenticatedRpcCaller, hold: PinLsnRequest| {
+                host.holds.take(hold);
+                async { Ok(()) }
+            },
+        );
         let host = self.clone();
-        router.on(STATUS, move |_: RpcPeer, segment: SegmentId| {
-            let status = host.status(&segment);
-            async move { Ok(status) }
-        });
+        router.on(
+            STATUS,
+            move |_: AuthenticatedRpcCaller, segment: SegmentId| {
+                let status = host.status(&segment);
+                async move { Ok(status) }
+            },
+        );
         let host = self.clone();
-        router.on(TAIL, move |_: RpcPeer, at: LastRecordRequest| {
-            let tail = host.cell(&at.segment).ok();
-            let tail = tail.and_then(|cell| cell.lock().core.tail_at(at.lsn));
-            async move { Ok(tail) }
-        });
+        router.on(
+            TAIL,
+            move |_: AuthenticatedRpcCaller, at: LastRecordRequest| {
+                let tail = host.cell(&at.segment).ok();
+                let tail = tail.and_then(|cell| cell.lock().core.tail_at(at.lsn));
+                async move { Ok(tail) }
+            },
+        );
         let host = self.clone();
-        router.on(TIMES, move |_: RpcPeer, times: LsnTimestampsRequest| {
-            let cell = host.cell(&times.segment).ok();
-            let time_marks = cell.map(|cell| cell.lock().times.above(times.above));
-            async move { Ok(time_marks.unwrap_or_default()) }
-        });
+        router.on(
+            TIMES,
+            move |_: AuthenticatedRpcCaller, times: LsnTimestampsRequest| {
+                let cell = host.cell(&times.segment).ok();
+                let time_marks = cell.map(|cell| cell.lock().times.above(times.above));
+                async move { Ok(time_marks.unwrap_or_default()) }
+            },
+        );
     }
 
-    pub(super) fn cell(&self, segment: &SegmentId) -> Result<Arc<HostedSegment>, SegmentError> {
+    pub(super) fn cell(&self, segment: &SegmentId) -> Result<Arc<HostedSegment>, SegmentRpcError> {
         let cells = self.cells.read().expect("no holder panics");
-        cells.get(segment).cloned().ok_or(SegmentError::Elsewhere)
+        cells
+            .get(segment)
+            .cloned()
+            .ok_or(SegmentRpcError::Elsewhere)
     }
 
     pub(super) fn cells(&self) -> Vec<Arc<HostedSegment>> {
@@ -175,7 +205,7 @@ impl SegmentHost {
     }
 
     /// The other copies of a segment's protection group, with their nodes.
-    pub(super) fn peers(&self, segment: &SegmentId) -> Vec<(SegmentId, SegmentLocation)> {
+    pub(super) fn peers(&self, segment: &SegmentId) -> Vec<(SegmentId, SegmentNodeAddress)> {
         let layouts = self.layouts.read().expect("no holder panics");
         let layout = layouts.get(&segment.volume);
         let places = layout.and_then(|layout| layout.groups.get(&segment.group));

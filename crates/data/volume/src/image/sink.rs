@@ -1,34 +1,39 @@
 //! Fills a volume with another volume's pages, and then replays that volume's later log records.
 //!
-//! The volume is incomplete until [`PageSink::finish`] returns. Only then may the caller record it as complete.
+//! The volume is incomplete until [`VolumePageImporter::finish`] returns. Only then may the caller record it as complete.
 
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
-use crate::pages::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
+use crate::page_device::{
+    ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent,
+};
 use crate::protocol::{Lsn, PageChange, PageId, RedoRecord};
-use crate::read_view::VolumeView;
-use crate::writer::Volume;
+use crate::read_view::VolumeReadView;
+use crate::writer::WritableVolume;
 
 /// Pages in one atomic write batch.
 const PAGES_AT_ONCE: usize = 64;
 
 /// Writes copied pages into a volume. All calls block.
-pub struct PageSink {
-    volume: Arc<Volume>,
+pub struct VolumePageImporter {
+    volume: Arc<WritableVolume>,
     waiting: Vec<PageWrite>,
     reached: Lsn,
 }
 
-impl PageSink {
+impl VolumePageImporter {
     /// Prepares to fill a volume with copied pages, and discards those that an interrupted copy left. `present` is a snapshot of
     /// the volume, taken after it was opened.
     ///
     /// # Errors
     /// When the volume cannot be read or written.
-    pub fn new(volume: Arc<Volume>, present: &VolumeView) -> Result<PageSink, PageIoError> {
-        let mut sink = PageSink {
+    pub fn new(
+        volume: Arc<WritableVolume>,
+        present: &VolumeReadView,
+    ) -> Result<VolumePageImporter, PageIoError> {
+        let mut sink = VolumePageImporter {
             volume,
             waiting: Vec::new(),
             reached: Lsn(0),

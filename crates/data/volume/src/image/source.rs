@@ -4,32 +4,32 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::image::PageRuns;
-use crate::pages::{PageDevice, PageIoError};
+use crate::image::PageIdRanges;
+use crate::page_device::{PageDevice, PageIoError};
 use crate::protocol::{Lsn, PageId};
-use crate::read_view::VolumeView;
+use crate::read_view::VolumeReadView;
 
 /// Pages that are read at once.
 const PAGES_AT_ONCE: u64 = 256;
 
 /// Reads the pages of a volume snapshot (view) sequentially. All calls block.
-pub struct PageSource {
-    view: Arc<VolumeView>,
+pub struct SnapshotPageReader {
+    view: Arc<VolumeReadView>,
     /// The page ranges that remain to be read, in reverse order.
     runs: Vec<(PageId, u64)>,
     pages: u64,
     pages_read: u64,
-    listed: PageRuns,
+    listed: PageIdRanges,
     /// Whether this copy is incremental. It then includes all-zero pages, which must overwrite an earlier copy's.
     is_incremental: bool,
 }
 
-impl PageSource {
+impl SnapshotPageReader {
     /// Starts a full copy of a volume snapshot, by listing its pages.
     ///
     /// # Errors
     /// When the segments of some protection group do not answer.
-    pub fn new(view: Arc<VolumeView>) -> Result<PageSource, PageIoError> {
+    pub fn new(view: Arc<VolumeReadView>) -> Result<SnapshotPageReader, PageIoError> {
         let mut runs = Vec::new();
         for group in view.groups() {
             let mut from = PageId(0);
@@ -42,10 +42,10 @@ impl PageSource {
                 }
             }
         }
-        Ok(PageSource::of_runs(
+        Ok(SnapshotPageReader::of_runs(
             view,
             runs.clone(),
-            PageRuns(runs),
+            PageIdRanges(runs),
             false,
         ))
     }
@@ -55,25 +55,25 @@ impl PageSource {
     /// # Errors
     /// When no segment of some protection group can list its changed pages.
     pub fn changed(
-        view: Arc<VolumeView>,
+        view: Arc<VolumeReadView>,
         since: Lsn,
-        listed: &PageRuns,
-    ) -> Result<PageSource, PageIoError> {
-        let (all, PageRuns(mut runs)) = view.list_changes(since)?;
+        listed: &PageIdRanges,
+    ) -> Result<SnapshotPageReader, PageIoError> {
+        let (all, PageIdRanges(mut runs)) = view.list_changes(since)?;
         runs.extend(listed.without(&all));
         runs.sort_unstable();
-        Ok(PageSource::of_runs(view, runs, all, true))
+        Ok(SnapshotPageReader::of_runs(view, runs, all, true))
     }
 
     fn of_runs(
-        view: Arc<VolumeView>,
+        view: Arc<VolumeReadView>,
         mut runs: Vec<(PageId, u64)>,
-        listed: PageRuns,
+        listed: PageIdRanges,
         is_incremental: bool,
-    ) -> PageSource {
+    ) -> SnapshotPageReader {
         let pages = runs.iter().map(|(_, count)| count).sum();
         runs.reverse();
-        PageSource {
+        SnapshotPageReader {
             view,
             runs,
             pages,
@@ -85,7 +85,7 @@ impl PageSource {
 
     /// The ranges of all pages that may be non-zero in the volume snapshot that is being copied.
     #[must_use]
-    pub fn listed(&self) -> &PageRuns {
+    pub fn listed(&self) -> &PageIdRanges {
         &self.listed
     }
 

@@ -2,11 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Lsn, MembershipEpoch, RecordHeader, RedoRecord, TruncationHistory, VolumeEpoch};
+use super::{Lsn, MembershipEpoch, RecordLogPosition, RedoRecord, TruncationHistory, VolumeEpoch};
 
 /// The epochs that a writer sends with each request to a segment: its own, and that of the protection group's set of copies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WriterEpochs {
+pub struct WriterRequestEpochs {
     /// The writer's epoch.
     pub epoch: VolumeEpoch,
     /// The version of the group's membership by which the writer counts quorums.
@@ -15,7 +15,7 @@ pub struct WriterEpochs {
 
 /// The durable point that a writer announces to a protection group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DurablePoint {
+pub struct AnnouncedDurablePoint {
     /// The volume durable LSN (VDL).
     pub vdl: Lsn,
     /// The LSN of the protection group's last log record at or below the volume durable LSN, `vdl`.
@@ -27,9 +27,9 @@ pub struct DurablePoint {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendMessage {
     /// The epochs of the writer that sends the request.
-    pub epochs: WriterEpochs,
+    pub epochs: WriterRequestEpochs,
     /// The writer's durable LSN (VDL), and the protection group's last record at or below it.
-    pub complete: DurablePoint,
+    pub complete: AnnouncedDurablePoint,
     /// The log records to append, in LSN order.
     pub records: Vec<RedoRecord>,
 }
@@ -37,23 +37,23 @@ pub struct AppendMessage {
 /// A segment's reply to being fenced (sealed) by a new writer: it rejects lower epochs from here on, and reports its records and
 /// state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SegmentLogReport {
+pub struct SealedSegmentReport {
     /// The segment complete LSN: the end of the segment's gapless chain of records.
     pub scl: Lsn,
     /// The history of log truncations that the segment has adopted.
     pub history: TruncationHistory,
     /// The volume durable LSN (VDL) that a writer last announced to the segment, with the protection group's last record at or
     /// below it.
-    pub complete: DurablePoint,
+    pub complete: AnnouncedDurablePoint,
     /// The headers of the segment's records above `complete.vdl`, in the order of LSNs, also beyond gaps.
-    pub headers: Vec<RecordHeader>,
+    pub headers: Vec<RecordLogPosition>,
 }
 
 /// A request that a segment adopt a new writer's log truncations. It also gives the end of the group's log after them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AdoptTruncations {
+pub struct AdoptTruncationsMessage {
     /// The writer epoch and membership epoch of the writer that asks the segment to adopt its log truncations.
-    pub epochs: WriterEpochs,
+    pub epochs: WriterRequestEpochs,
     /// All log truncations, ending with the sending writer's own.
     pub history: TruncationHistory,
     /// The group's last record that survives the latest truncation. The segment pulls any missing records up to it from its
@@ -63,7 +63,7 @@ pub struct AdoptTruncations {
 
 /// A segment's gossip request for the log records after the end of its gapless log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GossipPull {
+pub struct GossipPullMessage {
     /// The epoch of the latest log truncation that the requester knows.
     pub history: VolumeEpoch,
     /// The end of the requesting segment's gapless log (its SCL).

@@ -21,14 +21,16 @@ pub use compressed::Lz4Bytes;
 pub use group_sizes::{EVEN_GROUPS, GroupSizes};
 pub use ids::{GroupIndex, Lsn, MembershipEpoch, PageId, SegmentId, VolumeEpoch, VolumeId};
 pub use messages::{
-    AdoptTruncations, AppendMessage, DurablePoint, GossipPull, SegmentLogReport, SegmentRejection,
-    WriterEpochs,
+    AdoptTruncationsMessage, AnnouncedDurablePoint, AppendMessage, GossipPullMessage,
+    SealedSegmentReport, SegmentRejection, WriterRequestEpochs,
 };
-pub use page_holder::{ColocatedSegment, SegmentPagesAction, SegmentPagesState, decide_pages};
+pub use page_holder::{PageHolderCandidate, SegmentPagePresence, SegmentPagesAction, decide_pages};
 pub use quorum::{COPIES, GroupMembership, READ_QUORUM, WRITE_QUORUM};
-pub use record::{ChangedByteRange, PageChange, RecordHeader, RedoRecord};
+pub use record::{ChangedByteRange, PageChange, RecordLogPosition, RedoRecord};
 pub(crate) use record::{get_spans, put_spans, without_zeros};
 pub use recovery::{DurableVolumeState, RecoveryRequest, VolumeRecovery, find};
-pub use segment::{ChangesToPersist, SegmentState, SegmentStateMachine};
+pub use segment::{ChangesToPersist, SegmentProtocolState, SegmentStateMachine};
 pub use truncation_history::{LogTruncation, TruncationHistory};
-pub use writer::{LSN_ALLOCATION_LIMIT, LsnAllocationError, RecoveredGroup, WriterStateMachine};
+pub use writer::{
+    LSN_ALLOCATION_LIMIT, LsnAllocationError, RecoveredProtectionGroup, WriterStateMachine,
+};

@@ -9,18 +9,18 @@ use super::Lsn;
 
 /// A healthy segment of one protection group on this node, and so a candidate for keeping the pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ColocatedSegment {
+pub struct PageHolderCandidate {
     /// The segment's copy number in its protection group.
     pub copy: u32,
     /// The LSN up to which the segment's records are coalesced into pages.
     pub base: Lsn,
     /// Whether the segment has its pages, is copying them, or keeps only its log.
-    pub pages: SegmentPagesState,
+    pub pages: SegmentPagePresence,
 }
 
 /// Whether a segment has pages. Earlier variants are preferred when choosing the one segment of a node that keeps pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SegmentPagesState {
+pub enum SegmentPagePresence {
     /// The segment has all pages, up to its base LSN.
     Whole,
     /// The segment is copying pages from a peer.
@@ -35,7 +35,7 @@ pub enum SegmentPagesAction {
     /// The segment applies its log records to its own pages.
     Coalesce,
     /// The segment keeps no pages. It drops the records that this other segment on its node has already applied to pages.
-    RelyOn(ColocatedSegment),
+    RelyOn(PageHolderCandidate),
     /// The segment must copy its pages from a peer, because no segment on this node has any.
     Fetch,
     /// Wait: another segment on this node is copying the pages from a peer.
@@ -46,8 +46,8 @@ pub enum SegmentPagesAction {
 /// the group: `stays` says whether a copy is in every membership set.
 #[must_use]
 pub fn decide_pages(
-    own: ColocatedSegment,
-    siblings: &[ColocatedSegment],
+    own: PageHolderCandidate,
+    siblings: &[PageHolderCandidate],
     stays: impl Fn(u32) -> bool,
 ) -> SegmentPagesAction {
     let best = siblings
@@ -55,33 +55,33 @@ pub fn decide_pages(
         .min_by_key(|sibling| (sibling.pages, sibling.copy));
     let page_holder = best.filter(|best| best.copy != own.copy);
     match (own.pages, page_holder) {
-        (SegmentPagesState::Whole, Some(page_holder))
+        (SegmentPagePresence::Whole, Some(page_holder))
             if stays(page_holder.copy) && page_holder.base >= own.base =>
         {
             SegmentPagesAction::RelyOn(*page_holder)
         }
-        (SegmentPagesState::Whole, _) => SegmentPagesAction::Coalesce,
-        (SegmentPagesState::Absent, None) => SegmentPagesAction::Fetch,
-        (SegmentPagesState::Absent, Some(page_holder))
-            if page_holder.pages == SegmentPagesState::Whole =>
+        (SegmentPagePresence::Whole, _) => SegmentPagesAction::Coalesce,
+        (SegmentPagePresence::Absent, None) => SegmentPagesAction::Fetch,
+        (SegmentPagePresence::Absent, Some(page_holder))
+            if page_holder.pages == SegmentPagePresence::Whole =>
         {
             SegmentPagesAction::RelyOn(*page_holder)
         }
-        (SegmentPagesState::Absent | SegmentPagesState::Filling, _) => SegmentPagesAction::Wait,
+        (SegmentPagePresence::Absent | SegmentPagePresence::Filling, _) => SegmentPagesAction::Wait,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::SegmentPagesState::{Absent, Filling, Whole};
+    use super::SegmentPagePresence::{Absent, Filling, Whole};
     use super::*;
 
     /// Every combination of states of three segments on one node.
-    fn nodes() -> impl Iterator<Item = Vec<ColocatedSegment>> {
+    fn nodes() -> impl Iterator<Item = Vec<PageHolderCandidate>> {
         (0..6_usize.pow(3)).map(|number| {
             let sibling = |copy| {
                 let digit = number / 6_usize.pow(copy) % 6;
-                ColocatedSegment {
+                PageHolderCandidate {
                     copy,
                     base: Lsn(digit as u64 / 3),
                     pages: [Whole, Filling, Absent][digit % 3],

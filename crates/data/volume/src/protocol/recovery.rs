@@ -12,26 +12,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::messages::{AdoptTruncations, SegmentLogReport, WriterEpochs};
+use super::messages::{AdoptTruncationsMessage, SealedSegmentReport, WriterRequestEpochs};
 use super::truncation_history::LogTruncation;
-use super::writer::{LSN_ALLOCATION_LIMIT, RecoveredGroup, WriterStateMachine};
+use super::writer::{LSN_ALLOCATION_LIMIT, RecoveredProtectionGroup, WriterStateMachine};
 use super::{
-    GroupIndex, GroupMembership, GroupSizes, Lsn, RecordHeader, TruncationHistory, VolumeEpoch,
+    GroupIndex, GroupMembership, GroupSizes, Lsn, RecordLogPosition, TruncationHistory, VolumeEpoch,
 };
 
 /// A request that recovery needs to send to a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RecoveryRequest {
     /// Asks the segment to promise to reject writers below the new epoch.
-    Seal(WriterEpochs),
+    Seal(WriterRequestEpochs),
     /// Asks the segment to adopt the log truncation history, and to report the end of its gapless log (SCL).
-    Adopt(AdoptTruncations),
+    Adopt(AdoptTruncationsMessage),
 }
 
 #[derive(Debug, Clone)]
 struct GroupRecoveryState {
     membership: GroupMembership,
-    sealed: BTreeMap<u32, SegmentLogReport>,
+    sealed: BTreeMap<u32, SealedSegmentReport>,
     /// The copies that may have lost records which they had acknowledged.
     unverified: BTreeSet<u32>,
     tail: Lsn,
@@ -107,7 +107,7 @@ impl VolumeRecovery {
     #[must_use]
     pub fn wanted(&self) -> Vec<(GroupIndex, u32, RecoveryRequest)> {
         let of_group = |(index, group): (&GroupIndex, &GroupRecoveryState)| {
-            let epochs = WriterEpochs {
+            let epochs = WriterRequestEpochs {
                 epoch: self.epoch,
                 membership: group.membership.epoch,
             };
@@ -116,7 +116,7 @@ impl VolumeRecovery {
                     None if group.sealed.contains_key(&copy) => return None,
                     None => RecoveryRequest::Seal(epochs),
                     Some(_) if group.reached.get(&copy) >= Some(&group.tail) => return None,
-                    Some(history) => RecoveryRequest::Adopt(AdoptTruncations {
+                    Some(history) => RecoveryRequest::Adopt(AdoptTruncationsMessage {
                         epochs,
                         history: history.clone(),
                         tail: group.tail,
@@ -130,7 +130,7 @@ impl VolumeRecovery {
     }
 
     /// Records a segment's promise to reject older epochs, and the records that it reported.
-    pub fn sealed(&mut self, index: GroupIndex, copy: u32, sealed: SegmentLogReport) {
+    pub fn sealed(&mut self, index: GroupIndex, copy: u32, sealed: SealedSegmentReport) {
         if self.decided.is_some() {
             return;
         }
@@ -143,7 +143,12 @@ impl VolumeRecovery {
 
     /// Records the reply of a segment that may have lost acknowledged records: it was sealed but is unverified, or is lost or
     /// damaged.
-    pub fn unverified(&mut self, index: GroupIndex, copy: u32, sealed: Option<SegmentLogReport>) {
+    pub fn unverified(
+        &mut self,
+        index: GroupIndex,
+        copy: u32,
+        sealed: Option<SealedSegmentReport>,
+    ) {
         if let Some(group) = self.groups.get_mut(&index) {
             group.unverified.insert(copy);
             group.sealed.extend(sealed.map(|sealed| (copy, sealed)));
@@ -188,7 +193,7 @@ impl VolumeRecovery {
             return None;
         }
         let groups = self.groups.iter().map(|(index, group)| {
-            let recovered = RecoveredGroup {
+            let recovered = RecoveredProtectionGroup {
                 membership: group.membership.clone(),
                 tail: group.tail,
                 reached: group.reached.clone(),
@@ -261,7 +266,7 @@ impl VolumeRecovery {
 /// nothing more for an older writer. A reader does not seal: it repeats the queries until the highest VDL stops rising, and must
 /// then check that each group's membership in the catalog is unchanged.
 #[must_use]
-pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SegmentLogReport>>) -> DurableVolumeState {
+pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SealedSegmentReport>>) -> DurableVolumeState {
     let all = || answers.values().flatten();
     let history = all()
         .map(|sealed| &sealed.history)
@@ -270,7 +275,7 @@ pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SegmentLogReport>>) -> DurableVo
         .unwrap_or_default();
     let known = all().map(|sealed| sealed.complete.vdl).max();
     let known = known.unwrap_or_default();
-    let mut headers: BTreeMap<Lsn, (GroupIndex, RecordHeader)> = BTreeMap::new();
+    let mut headers: BTreeMap<Lsn, (GroupIndex, RecordLogPosition)> = BTreeMap::new();
     for (index, sealed) in answers {
         let held = sealed.iter().flat_map(|sealed| &sealed.headers);
         for header in held.filter(|header| !history.is_void(header)) {
@@ -289,7 +294,7 @@ pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SegmentLogReport>>) -> DurableVo
             vdl = lsn;
         }
     }
-    let tail_of = |index: &GroupIndex, sealed: &Vec<&SegmentLogReport>| {
+    let tail_of = |index: &GroupIndex, sealed: &Vec<&SealedSegmentReport>| {
         let reported = sealed.iter().map(|sealed| sealed.complete.tail).max();
         let held = headers.range(..=vdl).rev().find(|(_, (of, _))| of == index);
         let held = held.map_or(Lsn(0), |(lsn, _)| *lsn);

@@ -15,14 +15,14 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::messages::{
-    AdoptTruncations, AppendMessage, DurablePoint, GossipPull, SegmentLogReport, SegmentRejection,
-    WriterEpochs,
+    AdoptTruncationsMessage, AnnouncedDurablePoint, AppendMessage, GossipPullMessage,
+    SealedSegmentReport, SegmentRejection, WriterRequestEpochs,
 };
-use super::{Lsn, MembershipEpoch, RecordHeader, TruncationHistory, VolumeEpoch};
+use super::{Lsn, MembershipEpoch, RecordLogPosition, TruncationHistory, VolumeEpoch};
 
 /// A segment's persistent state, besides its records.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SegmentState {
+pub struct SegmentProtocolState {
     /// The highest writer epoch promised. The segment rejects records of lower epochs.
     pub promised: VolumeEpoch,
     /// The log truncations that past recoveries of the volume decided, as far as this segment has adopted them.
@@ -31,7 +31,7 @@ pub struct SegmentState {
     pub membership: MembershipEpoch,
     /// The last durable LSN (VDL) and last durable record of the group that a writer announced, as of the last write of this
     /// state.
-    pub complete: DurablePoint,
+    pub complete: AnnouncedDurablePoint,
 }
 
 /// The changes that a segment must persist before it responds to a request.
@@ -49,9 +49,9 @@ pub struct ChangesToPersist {
 /// The protocol state machine of one segment, which is one copy of a protection group.
 #[derive(Debug, Clone)]
 pub struct SegmentStateMachine {
-    state: SegmentState,
+    state: SegmentProtocolState,
     base: Lsn,
-    held: BTreeMap<Lsn, RecordHeader>,
+    held: BTreeMap<Lsn, RecordLogPosition>,
     /// The records received after a gap, keyed by their predecessor's LSN.
     beyond: BTreeMap<Lsn, Lsn>,
     scl: Lsn,
@@ -64,9 +64,9 @@ impl SegmentStateMachine {
     /// Ignores headers that are below `base` or truncated, since the store may not have dropped them yet.
     #[must_use]
     pub fn restore(
-        state: SegmentState,
+        state: SegmentProtocolState,
         base: Lsn,
-        headers: impl IntoIterator<Item = RecordHeader>,
+        headers: impl IntoIterator<Item = RecordLogPosition>,
     ) -> SegmentStateMachine {
         let mut segment = SegmentStateMachine {
             tail: state.complete.tail,
@@ -84,7 +84,7 @@ impl SegmentStateMachine {
 
     /// The state that must be persisted.
     #[must_use]
-    pub fn state(&self) -> &SegmentState {
+    pub fn state(&self) -> &SegmentProtocolState {
         &self.state
     }
 
@@ -96,7 +96,7 @@ impl SegmentStateMachine {
 
     /// The latest durable LSN (VDL) that the writer has announced, with the group's last record at or below it.
     #[must_use]
-    pub fn complete(&self) -> DurablePoint {
+    pub fn complete(&self) -> AnnouncedDurablePoint {
         self.state.complete
     }
 
@@ -141,8 +141,8 @@ impl SegmentStateMachine {
     /// When the segment has promised a higher epoch, or the sender has an older membership epoch.
     pub fn seal(
         &mut self,
-        epochs: WriterEpochs,
-    ) -> Result<(SegmentLogReport, ChangesToPersist), SegmentRejection> {
+        epochs: WriterRequestEpochs,
+    ) -> Result<(SealedSegmentReport, ChangesToPersist), SegmentRejection> {
         self.listen(epochs)?;
         let stored = self.agree(epochs);
         Ok((self.has(), stored))
@@ -155,20 +155,20 @@ impl SegmentStateMachine {
     pub fn survey(
         &self,
         membership: MembershipEpoch,
-    ) -> Result<SegmentLogReport, SegmentRejection> {
+    ) -> Result<SealedSegmentReport, SegmentRejection> {
         if membership < self.state.membership {
             return Err(SegmentRejection::Membership(self.state.membership));
         }
         Ok(self.has())
     }
 
-    fn has(&self) -> SegmentLogReport {
+    fn has(&self) -> SealedSegmentReport {
         let complete = self.state.complete;
         let above = (
             std::ops::Bound::Excluded(complete.vdl),
             std::ops::Bound::Unbounded,
         );
-        SegmentLogReport {
+        SealedSegmentReport {
             scl: self.scl,
             history: self.state.history.clone(),
             complete,
@@ -182,7 +182,7 @@ impl SegmentStateMachine {
     /// As `append`.
     pub fn adopt(
         &mut self,
-        message: &AdoptTruncations,
+        message: &AdoptTruncationsMessage,
     ) -> Result<ChangesToPersist, SegmentRejection> {
         self.listen(message.epochs)?;
         let mut stored = self.agree(message.epochs);
@@ -219,8 +219,8 @@ impl SegmentStateMachine {
 
     /// The gossip request for the records that this segment lacks.
     #[must_use]
-    pub fn pull(&self) -> GossipPull {
-        GossipPull {
+    pub fn pull(&self) -> GossipPullMessage {
+        GossipPullMessage {
             history: self.state.history.epoch(),
             scl: self.scl,
         }
@@ -228,7 +228,7 @@ impl SegmentStateMachine {
 
     /// The history of log truncations, if the requesting peer's is older.
     #[must_use]
-    pub fn history_for(&self, pull: GossipPull) -> Option<TruncationHistory> {
+    pub fn history_for(&self, pull: GossipPullMessage) -> Option<TruncationHistory> {
         let history = &self.state.history;
         (history.epoch() > pull.history).then(|| history.clone())
     }
@@ -239,8 +239,8 @@ impl SegmentStateMachine {
     pub fn pulled<'a>(
         &mut self,
         history: Option<&TruncationHistory>,
-        headers: impl IntoIterator<Item = &'a RecordHeader>,
-        reached: DurablePoint,
+        headers: impl IntoIterator<Item = &'a RecordLogPosition>,
+        reached: AnnouncedDurablePoint,
     ) -> ChangesToPersist {
         let mut stored = ChangesToPersist::default();
         if let Some(history) = history {
@@ -274,7 +274,7 @@ impl SegmentStateMachine {
         self.relink();
     }
 
-    fn listen(&self, epochs: WriterEpochs) -> Result<(), SegmentRejection> {
+    fn listen(&self, epochs: WriterRequestEpochs) -> Result<(), SegmentRejection> {
         if epochs.epoch < self.state.promised {
             return Err(SegmentRejection::Epoch(self.state.promised));
         }
@@ -284,7 +284,7 @@ impl SegmentStateMachine {
         Ok(())
     }
 
-    fn agree(&mut self, epochs: WriterEpochs) -> ChangesToPersist {
+    fn agree(&mut self, epochs: WriterRequestEpochs) -> ChangesToPersist {
         let changed =
             epochs.epoch > self.state.promised || epochs.membership > self.state.membership;
         self.state.promised = epochs.epoch;
@@ -320,7 +320,7 @@ impl SegmentStateMachine {
         self.tail = self.state.complete.tail.max(last.unwrap_or_default());
     }
 
-    fn learn(&mut self, complete: DurablePoint) {
+    fn learn(&mut self, complete: AnnouncedDurablePoint) {
         if complete.vdl > self.state.complete.vdl {
             self.state.complete = complete;
         }
@@ -329,7 +329,7 @@ impl SegmentStateMachine {
 
     /// Adds a log record's header to the segment. False if the record is a duplicate, was truncated by a recovery, or is otherwise
     /// not needed.
-    fn take(&mut self, header: RecordHeader) -> bool {
+    fn take(&mut self, header: RecordLogPosition) -> bool {
         let is_new = header.lsn > self.base && !self.held.contains_key(&header.lsn);
         if !is_new || self.state.history.is_void(&header) {
             return false;
@@ -338,7 +338,7 @@ impl SegmentStateMachine {
         true
     }
 
-    fn hold(&mut self, header: RecordHeader) {
+    fn hold(&mut self, header: RecordLogPosition) {
         self.held.insert(header.lsn, header);
         self.tail = self.tail.max(header.lsn);
         if header.lsn > self.scl {
@@ -384,8 +384,8 @@ mod tests {
             })
     }
 
-    fn header(lsn: u64, previous: u64, epoch: u64) -> RecordHeader {
-        RecordHeader {
+    fn header(lsn: u64, previous: u64, epoch: u64) -> RecordLogPosition {
+        RecordLogPosition {
             lsn: Lsn(lsn),
             previous: Lsn(previous),
             epoch: VolumeEpoch(epoch),
@@ -393,11 +393,11 @@ mod tests {
         }
     }
 
-    fn state(history: TruncationHistory) -> SegmentState {
-        SegmentState {
+    fn state(history: TruncationHistory) -> SegmentProtocolState {
+        SegmentProtocolState {
             promised: history.epoch(),
             history,
-            ..SegmentState::default()
+            ..SegmentProtocolState::default()
         }
     }
 
@@ -408,7 +408,7 @@ mod tests {
             SegmentStateMachine::restore(first, Lsn(0), [header(1, 0, 1), header(3, 2, 1)]);
         assert!(segment.lacks_records());
         let second = history(&[(1, 0, 1), (2, 1, 100)]);
-        let stored = segment.pulled(Some(&second), [], DurablePoint::default());
+        let stored = segment.pulled(Some(&second), [], AnnouncedDurablePoint::default());
         assert_eq!(stored.discard, [(Lsn(1), VolumeEpoch(2))]);
         assert_eq!(segment.scl(), Lsn(1));
         assert!(!segment.lacks_records());

@@ -8,7 +8,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Lsn, RecordHeader, VolumeEpoch};
+use super::{Lsn, RecordLogPosition, VolumeEpoch};
 
 /// The log truncation made by one writer's recovery: it voids the LSNs between `at` and `start`, both excluded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +59,7 @@ impl TruncationHistory {
 
     /// Whether a recovery's log truncation has invalidated this record.
     #[must_use]
-    pub fn is_void(&self, header: &RecordHeader) -> bool {
+    pub fn is_void(&self, header: &RecordLogPosition) -> bool {
         self.0
             .iter()
             .any(|cut| header.epoch < cut.epoch && header.lsn > cut.at)
@@ -91,8 +91,8 @@ mod tests {
         }
     }
 
-    fn header(lsn: u64, epoch: u64) -> RecordHeader {
-        RecordHeader {
+    fn header(lsn: u64, epoch: u64) -> RecordLogPosition {
+        RecordLogPosition {
             lsn: Lsn(lsn),
             previous: Lsn(lsn - 1),
             epoch: VolumeEpoch(epoch),

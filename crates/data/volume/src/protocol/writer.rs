@@ -8,9 +8,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::messages::{DurablePoint, WriterEpochs};
+use super::messages::{AnnouncedDurablePoint, WriterRequestEpochs};
 use super::{
-    GroupIndex, GroupMembership, GroupSizes, Lsn, PageId, RecordHeader, TruncationHistory,
+    GroupIndex, GroupMembership, GroupSizes, Lsn, PageId, RecordLogPosition, TruncationHistory,
     VolumeEpoch,
 };
 
@@ -68,7 +68,7 @@ pub enum LsnAllocationError {
 
 /// A group's state after recovery: its membership, its last record at or below VDL, and how far its copies reach.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RecoveredGroup {
+pub struct RecoveredProtectionGroup {
     /// The copies that count towards quorums.
     pub membership: GroupMembership,
     /// The group's last record at or below the volume's durable LSN (VDL).
@@ -83,7 +83,7 @@ impl WriterStateMachine {
     pub fn recovered(
         history: TruncationHistory,
         sizes: GroupSizes,
-        groups: BTreeMap<GroupIndex, RecoveredGroup>,
+        groups: BTreeMap<GroupIndex, RecoveredProtectionGroup>,
     ) -> WriterStateMachine {
         let cut = history.last().expect("a recovery ends with its own cut");
         let groups = groups.into_iter().map(|(index, group)| {
@@ -186,7 +186,7 @@ impl WriterStateMachine {
         &mut self,
         page: PageId,
         consistency_point: bool,
-    ) -> Result<(GroupIndex, RecordHeader), LsnAllocationError> {
+    ) -> Result<(GroupIndex, RecordLogPosition), LsnAllocationError> {
         let index = self.group_of(page);
         let has_space = self.space() > 0
             || (consistency_point && self.above_vdl() < LSN_ALLOCATION_LIMIT as usize);
@@ -197,7 +197,7 @@ impl WriterStateMachine {
         if !has_space {
             return Err(LsnAllocationError::TooFarAhead);
         }
-        let header = RecordHeader {
+        let header = RecordLogPosition {
             lsn: self.next,
             previous: group.last,
             epoch: self.epoch,
@@ -267,8 +267,8 @@ impl WriterStateMachine {
 
     /// The durable LSN (VDL) and the group's last record at or below it, to announce to the group's segments.
     #[must_use]
-    pub fn complete(&self, index: GroupIndex) -> DurablePoint {
-        DurablePoint {
+    pub fn complete(&self, index: GroupIndex) -> AnnouncedDurablePoint {
+        AnnouncedDurablePoint {
             vdl: self.vdl,
             tail: self.groups.get(&index).map_or(Lsn(0), |group| group.tail),
         }
@@ -276,9 +276,9 @@ impl WriterStateMachine {
 
     /// The epochs that the writer sends with requests to a group's segments.
     #[must_use]
-    pub fn epochs(&self, index: GroupIndex) -> Option<WriterEpochs> {
+    pub fn epochs(&self, index: GroupIndex) -> Option<WriterRequestEpochs> {
         let group = self.groups.get(&index)?;
-        Some(WriterEpochs {
+        Some(WriterRequestEpochs {
             epoch: self.epoch,
             membership: group.membership.epoch,
         })

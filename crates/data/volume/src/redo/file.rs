@@ -33,7 +33,7 @@ const VOLUME_BYTES_MAX: u32 = 1 << 10;
 
 /// Why an archived redo log file cannot be read or written.
 #[derive(Debug, thiserror::Error)]
-pub enum RedoError {
+pub enum RedoFileError {
     /// The file cannot be read or written.
     #[error("a file of the log: {0}")]
     Io(#[from] io::Error),
@@ -47,7 +47,7 @@ pub enum RedoError {
 
 /// The header of an archived redo log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RedoHeader {
+pub struct RedoFileHeader {
     /// The volume that the log belongs to.
     pub volume: VolumeId,
     /// Bytes of a page.
@@ -64,7 +64,7 @@ pub struct RedoHeader {
 
 /// An entry of an archived redo log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RedoEntry {
+pub enum RedoFileEntry {
     /// The next record of the log.
     Record(RedoRecord),
     /// A timestamp by which all preceding records of the log were durable.
@@ -72,7 +72,7 @@ pub enum RedoEntry {
 }
 
 /// Writes an archived redo log file.
-pub struct RedoWriter<W> {
+pub struct RedoFileWriter<W> {
     out: W,
     compresses: bool,
     sum: Xxh3,
@@ -82,13 +82,13 @@ pub struct RedoWriter<W> {
     time_mark: Option<LsnTimestamp>,
 }
 
-impl<W: Write> RedoWriter<W> {
+impl<W: Write> RedoFileWriter<W> {
     /// Writes the header of an archived redo log file.
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn new(out: W, header: &RedoHeader) -> Result<RedoWriter<W>, RedoError> {
-        let mut file = RedoWriter {
+    pub fn new(out: W, header: &RedoFileHeader) -> Result<RedoFileWriter<W>, RedoFileError> {
+        let mut file = RedoFileWriter {
             out,
             compresses: header.compresses,
             sum: Xxh3::new(),
@@ -115,7 +115,7 @@ impl<W: Write> RedoWriter<W> {
         Ok(file)
     }
 
-    fn add(&mut self, bytes: &[u8]) -> Result<(), RedoError> {
+    fn add(&mut self, bytes: &[u8]) -> Result<(), RedoFileError> {
         self.sum.update(bytes);
         self.bytes += bytes.len() as u64;
         Ok(self.out.write_all(bytes)?)
@@ -125,9 +125,9 @@ impl<W: Write> RedoWriter<W> {
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn put(&mut self, entry: &RedoEntry) -> Result<(), RedoError> {
+    pub fn put(&mut self, entry: &RedoFileEntry) -> Result<(), RedoFileError> {
         match entry {
-            RedoEntry::Record(record) => {
+            RedoFileEntry::Record(record) => {
                 assert!(record.header.lsn > self.last, "records rise");
                 let mut bytes = Vec::new();
                 if self.compresses {
@@ -142,7 +142,7 @@ impl<W: Write> RedoWriter<W> {
                 self.records += 1;
                 self.last = record.header.lsn;
             }
-            RedoEntry::TimeMark(time_mark) => {
+            RedoFileEntry::TimeMark(time_mark) => {
                 assert_eq!(
                     time_mark.lsn, self.last,
                     "a time mark follows complete records"
@@ -179,7 +179,7 @@ impl<W: Write> RedoWriter<W> {
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn finish(mut self) -> Result<W, RedoError> {
+    pub fn finish(mut self) -> Result<W, RedoFileError> {
         let end = self.end().expect("a file ends with a time mark");
         self.add(&[END])?;
         self.add(&self.records.to_le_bytes())?;
@@ -191,33 +191,33 @@ impl<W: Write> RedoWriter<W> {
     }
 }
 
-fn plain(record: RedoRecord) -> Result<RedoRecord, RedoError> {
+fn plain(record: RedoRecord) -> Result<RedoRecord, RedoFileError> {
     let change = record.change.plain();
-    let change = change.ok_or(RedoError::Damaged("a record cannot be decompressed"))?;
+    let change = change.ok_or(RedoFileError::Damaged("a record cannot be decompressed"))?;
     Ok(RedoRecord { change, ..record })
 }
 
 /// Reads an archived redo log file. It returns no compressed records.
-pub struct RedoReader<R> {
+pub struct RedoFileReader<R> {
     from: R,
     sum: Xxh3,
-    header: RedoHeader,
+    header: RedoFileHeader,
     records: u64,
     last: Lsn,
     time_mark: Option<LsnTimestamp>,
     ended: bool,
 }
 
-impl<R: Read> RedoReader<R> {
+impl<R: Read> RedoFileReader<R> {
     /// Reads the header of an archived redo log file.
     ///
     /// # Errors
     /// When the input is not such a file, or has a newer format version.
-    pub fn new(from: R) -> Result<RedoReader<R>, RedoError> {
-        let mut file = RedoReader {
+    pub fn new(from: R) -> Result<RedoFileReader<R>, RedoFileError> {
+        let mut file = RedoFileReader {
             from,
             sum: Xxh3::new(),
-            header: RedoHeader {
+            header: RedoFileHeader {
                 volume: VolumeId(String::new()),
                 page_bytes: 0,
                 pages_per_group: 0,
@@ -231,13 +231,13 @@ impl<R: Read> RedoReader<R> {
             ended: false,
         };
         if file.take::<8>()? != *MAGIC {
-            return Err(RedoError::Damaged("its header is invalid"));
+            return Err(RedoFileError::Damaged("its header is invalid"));
         }
         let version = u32::from_le_bytes(file.take()?);
         file.header.compresses = match version {
             PLAIN_VERSION => false,
             COMPRESSED_VERSION => true,
-            _ => return Err(RedoError::Version(version)),
+            _ => return Err(RedoFileError::Version(version)),
         };
         file.header.page_bytes = u32::from_le_bytes(file.take()?);
         file.header.pages_per_group = u64::from_le_bytes(file.take()?);
@@ -245,32 +245,32 @@ impl<R: Read> RedoReader<R> {
         file.header.after = Lsn(u64::from_le_bytes(file.take()?));
         let volume = file.take_many(VOLUME_BYTES_MAX)?;
         let volume = String::from_utf8(volume);
-        let volume = volume.map_err(|_| RedoError::Damaged("its volume has no name"))?;
+        let volume = volume.map_err(|_| RedoFileError::Damaged("its volume has no name"))?;
         file.header.volume = VolumeId(volume);
         file.last = file.header.after;
         Ok(file)
     }
 
-    fn take<const N: usize>(&mut self) -> Result<[u8; N], RedoError> {
+    fn take<const N: usize>(&mut self) -> Result<[u8; N], RedoFileError> {
         let mut bytes = [0; N];
         self.fill(&mut bytes)?;
         Ok(bytes)
     }
 
-    fn take_many(&mut self, max: u32) -> Result<Vec<u8>, RedoError> {
+    fn take_many(&mut self, max: u32) -> Result<Vec<u8>, RedoFileError> {
         let length = u32::from_le_bytes(self.take()?);
         if length > max {
-            return Err(RedoError::Damaged("a field is too long"));
+            return Err(RedoFileError::Damaged("a field is too long"));
         }
         let mut bytes = vec![0; length as usize];
         self.fill(&mut bytes)?;
         Ok(bytes)
     }
 
-    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), RedoError> {
+    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), RedoFileError> {
         match self.from.read_exact(bytes) {
             Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => {
-                Err(RedoError::Damaged("it ends too early"))
+                Err(RedoFileError::Damaged("it ends too early"))
             }
             other => {
                 other?;
@@ -282,7 +282,7 @@ impl<R: Read> RedoReader<R> {
 
     /// The file's header.
     #[must_use]
-    pub fn header(&self) -> &RedoHeader {
+    pub fn header(&self) -> &RedoFileHeader {
         &self.header
     }
 
@@ -290,7 +290,7 @@ impl<R: Read> RedoReader<R> {
     ///
     /// # Errors
     /// When the file is damaged or cannot be read.
-    pub fn next_entry(&mut self) -> Result<Option<RedoEntry>, RedoError> {
+    pub fn next_entry(&mut self) -> Result<Option<RedoFileEntry>, RedoFileError> {
         if self.ended {
             return Ok(None);
         }
@@ -298,43 +298,47 @@ impl<R: Read> RedoReader<R> {
             RECORD => {
                 let bytes = self.take_many(RECORD_BYTES_MAX)?;
                 let record = get_record(Bytes::from(bytes));
-                let record = record.ok_or(RedoError::Damaged("a record cannot be read"))?;
+                let record = record.ok_or(RedoFileError::Damaged("a record cannot be read"))?;
                 if record.header.lsn <= self.last {
-                    return Err(RedoError::Damaged("its records are not in ascending order"));
+                    return Err(RedoFileError::Damaged(
+                        "its records are not in ascending order",
+                    ));
                 }
                 self.last = record.header.lsn;
                 self.records += 1;
-                Ok(Some(RedoEntry::Record(plain(record)?)))
+                Ok(Some(RedoFileEntry::Record(plain(record)?)))
             }
             TIME_MARK => {
                 let lsn = Lsn(u64::from_le_bytes(self.take()?));
                 let at = UnixMillis(u64::from_le_bytes(self.take()?));
                 if lsn != self.last || self.time_mark.is_some_and(|before| before.at > at) {
-                    return Err(RedoError::Damaged("a time mark is out of order"));
+                    return Err(RedoFileError::Damaged("a time mark is out of order"));
                 }
                 let time_mark = LsnTimestamp { lsn, at };
                 self.time_mark = Some(time_mark);
-                Ok(Some(RedoEntry::TimeMark(time_mark)))
+                Ok(Some(RedoFileEntry::TimeMark(time_mark)))
             }
             END => self.end().map(|()| None),
-            _ => Err(RedoError::Damaged("it has an unknown entry")),
+            _ => Err(RedoFileError::Damaged("it has an unknown entry")),
         }
     }
 
-    fn end(&mut self) -> Result<(), RedoError> {
+    fn end(&mut self) -> Result<(), RedoFileError> {
         let records = u64::from_le_bytes(self.take()?);
         let end = Lsn(u64::from_le_bytes(self.take()?));
         let sum = self.sum.digest();
         if u64::from_le_bytes(self.take()?) != sum {
-            return Err(RedoError::Damaged("its checksum does not match"));
+            return Err(RedoFileError::Damaged("its checksum does not match"));
         }
         let reported = self.time_mark.map(|time_mark| time_mark.lsn);
         if records != self.records || end != self.last || reported != Some(end) {
-            return Err(RedoError::Damaged("its content does not match its trailer"));
+            return Err(RedoFileError::Damaged(
+                "its content does not match its trailer",
+            ));
         }
         let mut more = [0; 1];
         if self.from.read(&mut more)? != 0 {
-            return Err(RedoError::Damaged("it has data after its end"));
+            return Err(RedoFileError::Damaged("it has data after its end"));
         }
         self.ended = true;
         Ok(())
@@ -344,10 +348,10 @@ impl<R: Read> RedoReader<R> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::{ChangedByteRange, PageChange, PageId, RecordHeader, VolumeEpoch};
+    use crate::protocol::{ChangedByteRange, PageChange, PageId, RecordLogPosition, VolumeEpoch};
 
-    fn header() -> RedoHeader {
-        RedoHeader {
+    fn header() -> RedoFileHeader {
+        RedoFileHeader {
             compresses: false,
             volume: VolumeId(String::from("cluster-TEST")),
             page_bytes: 8_192,
@@ -357,9 +361,9 @@ mod tests {
         }
     }
 
-    fn record(lsn: u64, change: PageChange) -> RedoEntry {
-        RedoEntry::Record(RedoRecord {
-            header: RecordHeader {
+    fn record(lsn: u64, change: PageChange) -> RedoFileEntry {
+        RedoFileEntry::Record(RedoRecord {
+            header: RecordLogPosition {
                 lsn: Lsn(lsn),
                 previous: Lsn(lsn - 1),
                 epoch: VolumeEpoch(1),
@@ -370,14 +374,14 @@ mod tests {
         })
     }
 
-    fn time_mark(lsn: u64, at: u64) -> RedoEntry {
-        RedoEntry::TimeMark(LsnTimestamp {
+    fn time_mark(lsn: u64, at: u64) -> RedoFileEntry {
+        RedoFileEntry::TimeMark(LsnTimestamp {
             lsn: Lsn(lsn),
             at: UnixMillis(at),
         })
     }
 
-    fn entries() -> Vec<RedoEntry> {
+    fn entries() -> Vec<RedoFileEntry> {
         let span = ChangedByteRange {
             offset: 3,
             bytes: Bytes::from_static(b"abc"),
@@ -393,16 +397,16 @@ mod tests {
         ]
     }
 
-    fn written(entries: &[RedoEntry]) -> Vec<u8> {
-        let mut file = RedoWriter::new(Vec::new(), &header()).unwrap();
+    fn written(entries: &[RedoFileEntry]) -> Vec<u8> {
+        let mut file = RedoFileWriter::new(Vec::new(), &header()).unwrap();
         for entry in entries {
             file.put(entry).unwrap();
         }
         file.finish().unwrap()
     }
 
-    fn read(bytes: &[u8]) -> Result<Vec<RedoEntry>, RedoError> {
-        let mut file = RedoReader::new(bytes)?;
+    fn read(bytes: &[u8]) -> Result<Vec<RedoFileEntry>, RedoFileError> {
+        let mut file = RedoFileReader::new(bytes)?;
         assert_eq!(file.header(), &header());
         let mut entries = Vec::new();
         while let Some(entry) = file.next_entry()? {
@@ -416,13 +420,13 @@ mod tests {
     fn a_record_stays_compressed_only_in_a_file_of_version_2() {
         let change = PageChange::Image(Bytes::from(vec![7; 4_000]));
         let entry = |change| {
-            let header = RecordHeader {
+            let header = RecordLogPosition {
                 lsn: Lsn(99),
                 previous: Lsn(0),
                 epoch: VolumeEpoch(1),
                 consistency_point: true,
             };
-            RedoEntry::Record(RedoRecord {
+            RedoFileEntry::Record(RedoRecord {
                 header,
                 page: PageId(0),
                 change,
@@ -430,18 +434,21 @@ mod tests {
         };
         for (compresses, version) in [(false, 1), (true, 2)] {
             let mut bytes = Vec::new();
-            let header = RedoHeader {
+            let header = RedoFileHeader {
                 compresses,
                 after: Lsn(0),
                 ..header()
             };
-            RedoWriter::new(&mut bytes, &header)
+            RedoFileWriter::new(&mut bytes, &header)
                 .unwrap()
                 .put(&entry(change.clone().compressed()))
                 .unwrap();
             assert_eq!((bytes[8], bytes.len() < 4_000), (version, compresses));
             assert_eq!(
-                RedoReader::new(&bytes[..]).unwrap().next_entry().unwrap(),
+                RedoFileReader::new(&bytes[..])
+                    .unwrap()
+                    .next_entry()
+                    .unwrap(),
                 Some(entry(change.clone()))
             );
         }
@@ -472,8 +479,8 @@ mod tests {
     #[test]
     fn a_changed_cut_or_lengthened_file_is_found() {
         let intact = written(&entries());
-        let all = |bytes: &[u8]| -> Result<(), RedoError> {
-            let mut file = RedoReader::new(bytes)?;
+        let all = |bytes: &[u8]| -> Result<(), RedoFileError> {
+            let mut file = RedoFileReader::new(bytes)?;
             while file.next_entry()?.is_some() {}
             Ok(())
         };

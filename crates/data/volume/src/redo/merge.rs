@@ -99,11 +99,11 @@ impl GroupLogMerger {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::{LogTruncation, PageChange, PageId, RecordHeader, VolumeEpoch};
+    use crate::protocol::{LogTruncation, PageChange, PageId, RecordLogPosition, VolumeEpoch};
 
     fn records(lsns: &[(u64, u64)]) -> Vec<RedoRecord> {
         let record = |(lsn, epoch): &(u64, u64)| RedoRecord {
-            header: RecordHeader {
+            header: RecordLogPosition {
                 lsn: Lsn(*lsn),
                 previous: Lsn(0),
                 epoch: VolumeEpoch(*epoch),

@@ -1,8 +1,8 @@
 //! A volume's log, read beside its writer and kept in files, so that a volume can be restored to any point in time.
 //!
 //! ```text
-//!  segments ── RedoSource (what is complete) ── RedoReading (one order) ──► RedoWriter ──► files, wherever they go
-//!                                                                 PageSink::apply ◄── RedoReader ◄── files
+//!  segments ──► RedoSource (what is complete) ──► RedoCursor (one order) ──► RedoFileWriter ──► files
+//!  volume ◄── VolumePageImporter::apply ◄── RedoFileReader ◄── files
 //! ```
 //!
 //! Invariants
@@ -17,5 +17,5 @@ mod merge;
 mod source;
 
 pub use crate::segment_rpc::LsnTimestamp;
-pub use file::{RedoEntry, RedoError, RedoHeader, RedoReader, RedoWriter};
-pub use source::{DurableLogExtent, RedoCursor, RedoReadError, RedoSource};
+pub use file::{RedoFileEntry, RedoFileError, RedoFileHeader, RedoFileReader, RedoFileWriter};
+pub use source::{DurableLogExtent, RedoCursor, RedoSource, RedoSourceError};

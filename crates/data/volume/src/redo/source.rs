@@ -8,13 +8,13 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_region::transport::RpcClient;
 
 use crate::durable_lsn_finder::DurableLsnFinder;
-use crate::layout::{SegmentLocation, VolumeLayout};
-use crate::protocol::{GossipPull, GroupIndex, Lsn, SegmentId, VolumeEpoch};
-use crate::redo::file::RedoEntry;
+use crate::layout::{SegmentNodeAddress, VolumeLayout};
+use crate::protocol::{GossipPullMessage, GroupIndex, Lsn, SegmentId, VolumeEpoch};
+use crate::redo::file::RedoFileEntry;
 use crate::redo::merge::{GroupLogMerger, LogMergeStep};
 use crate::segment_rpc::{
-    LsnTimestamp, LsnTimestampsRequest, PULL, RecordPullRequest, RecordPullResponse,
-    RetentionScope, SegmentStatus, TIMES,
+    LsnPinScope, LsnTimestamp, LsnTimestampsRequest, PULL, RecordPullRequest, RecordPullResponse,
+    SegmentStatus, TIMES,
 };
 
 /// Longest wait for one segment's answer.
@@ -24,7 +24,7 @@ const GIVEN_BYTES_MAX: usize = 4 << 20;
 
 /// Why reading a volume's log cannot continue.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum RedoReadError {
+pub enum RedoSourceError {
     /// The next records were coalesced into pages, and no segment has them any more.
     #[error("the segments no longer keep the log that follows LSN {0}")]
     Gone(Lsn),
@@ -41,9 +41,9 @@ pub struct RedoSource {
 
 /// A segment that has all of its group's records up to a durable LSN (VDL).
 #[derive(Debug, Clone)]
-struct CompleteSegment {
+struct CaughtUpSegment {
     segment: SegmentId,
-    place: SegmentLocation,
+    place: SegmentNodeAddress,
     /// The LSN of the protection group's last log record at or below the volume durable LSN.
     tail: Lsn,
 }
@@ -56,7 +56,7 @@ pub struct DurableLogExtent {
     /// An upper bound on the LSNs that were acknowledged before the segments were queried. None if some protection group had no
     /// read quorum of three responding segments.
     pub bound: Option<Lsn>,
-    holders: BTreeMap<GroupIndex, Vec<CompleteSegment>>,
+    holders: BTreeMap<GroupIndex, Vec<CaughtUpSegment>>,
 }
 
 impl RedoSource {
@@ -77,7 +77,7 @@ impl RedoSource {
     pub async fn hold(&self, after: Lsn) {
         let finder = &self.finder;
         finder
-            .hold_and_keep(Some(after), RetentionScope::Records, &BTreeSet::new())
+            .hold_and_keep(Some(after), LsnPinScope::Records, &BTreeSet::new())
             .await;
     }
 
@@ -90,7 +90,7 @@ impl RedoSource {
     ///
     /// # Errors
     /// `Unavailable` if some group has no responding segment with all records up to the last VDL that it learned.
-    pub async fn complete(&self) -> Result<DurableLogExtent, RedoReadError> {
+    pub async fn complete(&self) -> Result<DurableLogExtent, RedoSourceError> {
         let statuses = self.finder.statuses().await;
         let mut known: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
         for (segment, status) in statuses.iter().filter(|(_, status)| is_complete(status)) {
@@ -100,10 +100,10 @@ impl RedoSource {
         let missing = self.finder.layout.groups.keys();
         if let Some(group) = missing.into_iter().find(|group| !known.contains_key(group)) {
             let why = format!("no complete segment of protection group {group} answers");
-            return Err(RedoReadError::Unavailable(why));
+            return Err(RedoSourceError::Unavailable(why));
         }
         let vdl = known.values().copied().min().unwrap_or_default();
-        let mut holders: BTreeMap<GroupIndex, Vec<CompleteSegment>> = BTreeMap::new();
+        let mut holders: BTreeMap<GroupIndex, Vec<CaughtUpSegment>> = BTreeMap::new();
         for (segment, status) in &statuses {
             let place = self.finder.layout.place(segment.group, segment.copy);
             if let Some(place) = place
@@ -113,7 +113,7 @@ impl RedoSource {
                 holders
                     .entry(segment.group)
                     .or_default()
-                    .push(CompleteSegment {
+                    .push(CaughtUpSegment {
                         segment: segment.clone(),
                         place: place.clone(),
                         tail: status.complete.tail,
@@ -165,7 +165,7 @@ impl RedoSource {
         let Some(holders) = complete.holders.values().next() else {
             return most;
         };
-        for CompleteSegment { segment, place, .. } in holders {
+        for CaughtUpSegment { segment, place, .. } in holders {
             let question = LsnTimestampsRequest {
                 segment: segment.clone(),
                 above,
@@ -211,21 +211,21 @@ impl RedoCursor<'_> {
     ///
     /// # Errors
     /// When the next records are unavailable. Entries returned earlier stay valid.
-    pub async fn next_entries(&mut self) -> Result<Vec<RedoEntry>, RedoReadError> {
+    pub async fn next_entries(&mut self) -> Result<Vec<RedoFileEntry>, RedoSourceError> {
         let mut entries = Vec::new();
         let mut bytes = 0;
         while bytes < GIVEN_BYTES_MAX {
             let at = self.walk.at();
             if let Some(time_mark) = self.time_marks.pop_if(|time_mark| time_mark.lsn <= at) {
                 if time_mark.lsn == at {
-                    entries.push(RedoEntry::TimeMark(time_mark));
+                    entries.push(RedoFileEntry::TimeMark(time_mark));
                 }
                 continue;
             }
             match self.walk.step() {
                 LogMergeStep::Record(record) => {
-                    bytes += record.change.payload_bytes() + size_of::<RedoEntry>();
-                    entries.push(RedoEntry::Record(record));
+                    bytes += record.change.payload_bytes() + size_of::<RedoFileEntry>();
+                    entries.push(RedoFileEntry::Record(record));
                 }
                 LogMergeStep::Missing => self.ask().await?,
                 LogMergeStep::End => break,
@@ -236,7 +236,7 @@ impl RedoCursor<'_> {
 
     /// Fetches more log records for each protection group that has none buffered. If none arrive, fetches all groups' records anew
     /// from other segments.
-    async fn ask(&mut self) -> Result<(), RedoReadError> {
+    async fn ask(&mut self) -> Result<(), RedoSourceError> {
         let mut came = false;
         for (group, holders) in &self.complete.holders {
             if self.walk.is_offered(*group) {
@@ -258,7 +258,7 @@ impl RedoCursor<'_> {
         self.received.clear();
         if self.turn > most.unwrap_or_default() {
             let why = format!("no segment has the log after LSN {}", self.walk.at());
-            return Err(RedoReadError::Unavailable(why));
+            return Err(RedoSourceError::Unavailable(why));
         }
         Ok(())
     }
@@ -267,15 +267,15 @@ impl RedoCursor<'_> {
     async fn ask_group(
         &mut self,
         group: GroupIndex,
-        holders: &[CompleteSegment],
+        holders: &[CaughtUpSegment],
         after: Lsn,
-    ) -> Result<bool, RedoReadError> {
+    ) -> Result<bool, RedoSourceError> {
         let mut gone = 0;
         let turns = (0..holders.len()).map(|n| &holders[(n + self.turn) % holders.len()]);
-        for CompleteSegment { segment, place, .. } in turns {
+        for CaughtUpSegment { segment, place, .. } in turns {
             let question = RecordPullRequest {
                 segment: segment.clone(),
-                pull: GossipPull {
+                pull: GossipPullMessage {
                     history: VolumeEpoch(0),
                     scl: after,
                 },
@@ -302,7 +302,7 @@ impl RedoCursor<'_> {
             }
         }
         if gone == holders.len() {
-            return Err(RedoReadError::Gone(after));
+            return Err(RedoSourceError::Gone(after));
         }
         Ok(false)
     }

@@ -7,11 +7,11 @@ use crate::protocol::{PageChange, RedoRecord, SegmentId};
 
 use super::codec::{LogFrameKind, put_create, put_discard, put_encrypted_record};
 use super::cow_layers::CowLayerStack;
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::log::{AppendBatchGuard, LogFrameQueue};
 use super::log_entry::{StoreLogEntry, StoreLogPosition};
 use super::options::QUEUE_BYTES_MAX;
-use super::segment::{RecordIndex, RecordIndexEntry, StoredSegment};
+use super::segment::{RecordIndexEntry, SegmentRecordIndex, SegmentStorageState};
 use super::segment_store::{SegmentStore, SegmentsById};
 
 /// The largest allowed page size, in bytes.
@@ -24,7 +24,10 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When an entry contradicts the store's state, the write queue is full, or the store has stopped. Nothing is appended then.
-    pub fn append(&self, entries: Vec<StoreLogEntry>) -> Result<StoreLogPosition, StoreError> {
+    pub fn append(
+        &self,
+        entries: Vec<StoreLogEntry>,
+    ) -> Result<StoreLogPosition, SegmentStoreError> {
         let log = self.log();
         log.progress.check()?;
         let mut queue = log.queue();
@@ -34,7 +37,7 @@ impl SegmentStore {
             check(&registry, &entries)?;
         }
         if queue.waiting_bytes() > QUEUE_BYTES_MAX {
-            return Err(StoreError::Overloaded);
+            return Err(SegmentStoreError::Overloaded);
         }
         for entry in entries {
             self.take(&mut queue, entry);
@@ -86,7 +89,7 @@ impl SegmentStore {
         }
     }
 
-    fn known(&self, segment: &SegmentId) -> Arc<StoredSegment> {
+    fn known(&self, segment: &SegmentId) -> Arc<SegmentStorageState> {
         let registry = self.inner.registry.read();
         let registry = registry.unwrap_or_else(PoisonError::into_inner);
         Arc::clone(registry.get(segment).expect("entries were checked"))
@@ -98,9 +101,9 @@ impl SegmentStore {
         let (create_at, _) = queue.push(number, LogFrameKind::Create, |out| {
             put_create(out, &id, page_bytes);
         });
-        let mut index = RecordIndex::default();
+        let mut index = SegmentRecordIndex::default();
         index.create_at = create_at;
-        let segment = StoredSegment::new(
+        let segment = SegmentStorageState::new(
             id.clone(),
             number,
             page_bytes,
@@ -128,7 +131,7 @@ impl SegmentStore {
     pub(super) fn take_record(
         &self,
         queue: &mut LogFrameQueue,
-        segment: &Arc<StoredSegment>,
+        segment: &Arc<SegmentStorageState>,
         record: RedoRecord,
     ) {
         let mut index = segment.index();
@@ -155,7 +158,7 @@ impl SegmentStore {
 }
 
 /// Validates each entry against the store's state, including the effects of the entries before it.
-fn check(registry: &SegmentsById, entries: &[StoreLogEntry]) -> Result<(), StoreError> {
+fn check(registry: &SegmentsById, entries: &[StoreLogEntry]) -> Result<(), SegmentStoreError> {
     // The page size of each segment that these entries create; none for those that they drop.
     let mut changed: HashMap<&SegmentId, Option<u32>> = HashMap::new();
     let page_bytes = |changed: &HashMap<&SegmentId, Option<u32>>, id: &SegmentId| {
@@ -165,14 +168,14 @@ fn check(registry: &SegmentsById, entries: &[StoreLogEntry]) -> Result<(), Store
     for entry in entries {
         let id = entry.segment();
         let there = page_bytes(&changed, id);
-        let unknown = || StoreError::UnknownSegment(id.clone());
+        let unknown = || SegmentStoreError::UnknownSegment(id.clone());
         match entry {
             StoreLogEntry::Create { page_bytes, .. } => {
                 if there.is_some() {
-                    return Err(StoreError::SegmentExists(id.clone()));
+                    return Err(SegmentStoreError::SegmentExists(id.clone()));
                 }
                 if *page_bytes == 0 || *page_bytes > PAGE_BYTES_MAX {
-                    return Err(StoreError::Refused("pages of that size"));
+                    return Err(SegmentStoreError::Refused("pages of that size"));
                 }
                 changed.insert(id, Some(*page_bytes));
             }
@@ -191,7 +194,9 @@ fn check(registry: &SegmentsById, entries: &[StoreLogEntry]) -> Result<(), Store
                 let segment = registry.get(id).filter(|_| !changed.contains_key(id));
                 let coalescing_to = segment.map(|segment| segment.index().coalescing_to);
                 if coalescing_to.is_some_and(|to| *above < to) {
-                    return Err(StoreError::Refused("what is coalesced cannot be discarded"));
+                    return Err(SegmentStoreError::Refused(
+                        "what is coalesced cannot be discarded",
+                    ));
                 }
             }
         }
@@ -199,7 +204,7 @@ fn check(registry: &SegmentsById, entries: &[StoreLogEntry]) -> Result<(), Store
     Ok(())
 }
 
-fn check_record(record: &RedoRecord, page_bytes: u32) -> Result<(), StoreError> {
+fn check_record(record: &RedoRecord, page_bytes: u32) -> Result<(), SegmentStoreError> {
     let page_bytes = page_bytes as usize;
     let fits = match &record.change {
         // Compressed changes are validated only when they are applied to pages, so that commits do not pay for decompression.
@@ -211,10 +216,10 @@ fn check_record(record: &RedoRecord, page_bytes: u32) -> Result<(), StoreError> 
             .all(|span| span.offset as usize + span.bytes.len() <= page_bytes),
     };
     if !fits {
-        return Err(StoreError::Refused("a change beyond the page's end"));
+        return Err(SegmentStoreError::Refused("a change beyond the page's end"));
     }
     if record.header.lsn.0 == 0 || record.header.lsn.0 == u64::MAX {
-        return Err(StoreError::Refused("no record has this LSN"));
+        return Err(SegmentStoreError::Refused("no record has this LSN"));
     }
     Ok(())
 }

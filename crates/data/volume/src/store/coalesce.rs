@@ -6,10 +6,10 @@ use std::sync::atomic::Ordering;
 
 use crate::protocol::{Lsn, Lz4Bytes, PageChange, PageId, RedoRecord, SegmentId, without_zeros};
 
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::page_store::{PageStoreBatch, SegmentMetadata, SupersededVersionKey, with_zeros};
 use super::readable_lsns::{LsnsToRetain, ReadableLsns};
-use super::segment::{RecordIndexEntry, StoredSegment};
+use super::segment::{RecordIndexEntry, SegmentStorageState};
 use super::segment_store::SegmentStore;
 use super::throttle::BackgroundThrottle;
 
@@ -24,8 +24,8 @@ const YIELDING_PAGES_MAX: usize = 128;
 const REMOVED_ROWS_MAX: usize = 128;
 
 /// A batch of page changes for one segment, with the bytes that it adds and removes.
-pub(super) struct PageBatch<'a> {
-    pub(super) segment: &'a StoredSegment,
+pub(super) struct CoalescedPageBatch<'a> {
+    pub(super) segment: &'a SegmentStorageState,
     pub(super) batch: PageStoreBatch,
     pub(super) added: u64,
     pub(super) removed: u64,
@@ -45,7 +45,7 @@ impl SegmentStore {
         segment: &SegmentId,
         up_to: Lsn,
         keep: &LsnsToRetain,
-    ) -> Result<Lsn, StoreError> {
+    ) -> Result<Lsn, SegmentStoreError> {
         let segment = self.segment(segment)?;
         let reached = self.coalesce_pages(&segment, up_to, keep)?;
         self.truncate_log()?;
@@ -54,17 +54,19 @@ impl SegmentStore {
 
     fn coalesce_pages(
         &self,
-        segment: &Arc<StoredSegment>,
+        segment: &Arc<SegmentStorageState>,
         up_to: Lsn,
         keep: &LsnsToRetain,
-    ) -> Result<Lsn, StoreError> {
+    ) -> Result<Lsn, SegmentStoreError> {
         let _one = segment.pages();
         let (target, kept) = {
             // Hold the log queue's lock, so that coalescing cannot start between the validation of a log truncation and its effect.
             let _queue = self.log().queue();
             let mut index = segment.index();
             if !index.has_pages() {
-                return Err(StoreError::Refused("records into pages that are not there"));
+                return Err(SegmentStoreError::Refused(
+                    "records into pages that are not there",
+                ));
             }
             let target = index.last_up_to(up_to);
             index.coalescing_to = index.coalescing_to.max(target);
@@ -81,11 +83,11 @@ impl SegmentStore {
     /// Applies one batch of log records, up to `target`, to the segment's pages. False if none were left.
     fn coalesce_chunk(
         &self,
-        segment: &Arc<StoredSegment>,
+        segment: &Arc<SegmentStorageState>,
         target: Lsn,
         kept: &ReadableLsns,
         pace: &mut BackgroundThrottle<'_>,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<bool, SegmentStoreError> {
         let pages_max = if pace.yields() {
             YIELDING_PAGES_MAX
         } else {
@@ -116,11 +118,11 @@ impl SegmentStore {
 
     fn coalesce_page(
         &self,
-        pages: &mut PageBatch<'_>,
+        pages: &mut CoalescedPageBatch<'_>,
         page: PageId,
         records: &[RedoRecord],
         kept: &ReadableLsns,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), SegmentStoreError> {
         let store = &self.inner.pages;
         let layers = pages.segment.layers();
         let found = store.newest_in(&layers, page, Lsn(u64::MAX));
@@ -152,13 +154,13 @@ impl SegmentStore {
     /// Adds a page version that supersedes `before`. Returns the newest stored version afterwards.
     fn add_version(
         &self,
-        pages: &mut PageBatch<'_>,
+        pages: &mut CoalescedPageBatch<'_>,
         page: PageId,
         before: Option<(Lsn, u64)>,
         lsn: Lsn,
         bytes: Lz4Bytes,
         kept: &ReadableLsns,
-    ) -> Result<Option<(Lsn, u64)>, StoreError> {
+    ) -> Result<Option<(Lsn, u64)>, SegmentStoreError> {
         let store = &self.inner.pages;
         let layers = pages.segment.layers();
         let number = layers.own;
@@ -197,10 +199,10 @@ impl SegmentStore {
     /// days.
     fn sweep(
         &self,
-        segment: &Arc<StoredSegment>,
+        segment: &Arc<SegmentStorageState>,
         kept: &ReadableLsns,
         pace: &mut BackgroundThrottle<'_>,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), SegmentStoreError> {
         let by = kept.unchanged_below(&segment.index().swept);
         let mut next = Some(SupersededVersionKey::first(segment.layers().own, by));
         while let Some(from) = next {
@@ -218,10 +220,10 @@ impl SegmentStore {
     /// Removes a batch of page versions that nobody can read. Returns where to resume, if any remain.
     fn remove_superseded(
         &self,
-        segment: &Arc<StoredSegment>,
+        segment: &Arc<SegmentStorageState>,
         kept: &ReadableLsns,
         from: SupersededVersionKey,
-    ) -> Result<Option<SupersededVersionKey>, StoreError> {
+    ) -> Result<Option<SupersededVersionKey>, SegmentStoreError> {
         let mut pages = self.page_batch(segment);
         let store = &self.inner.pages;
         let found = store.remove_superseded(&mut pages.batch, from, kept, REMOVED_ROWS_MAX);
@@ -234,8 +236,11 @@ impl SegmentStore {
         Ok(removed.next)
     }
 
-    pub(super) fn page_batch<'a>(&self, segment: &'a StoredSegment) -> PageBatch<'a> {
-        PageBatch {
+    pub(super) fn page_batch<'a>(
+        &self,
+        segment: &'a SegmentStorageState,
+    ) -> CoalescedPageBatch<'a> {
+        CoalescedPageBatch {
             segment,
             batch: self.inner.pages.batch(),
             added: 0,
@@ -246,13 +251,13 @@ impl SegmentStore {
     /// Commits the batch together with the segment's metadata. The caller holds the segment's page write lock.
     pub(super) fn commit(
         &self,
-        mut pages: PageBatch<'_>,
+        mut pages: CoalescedPageBatch<'_>,
         coalesced_to: Lsn,
         oldest: Lsn,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), SegmentStoreError> {
         let segment = pages.segment;
         if segment.index().dropped {
-            return Err(StoreError::UnknownSegment(segment.id.clone()));
+            return Err(SegmentStoreError::UnknownSegment(segment.id.clone()));
         }
         let stored = segment.stored_bytes.load(Ordering::Relaxed) + pages.added;
         let stored = stored.saturating_sub(pages.removed);
@@ -276,10 +281,10 @@ impl SegmentStore {
 /// Applies log records to the page image `under`, and returns the compressed result. A lone record that is already a compressed
 /// page image is returned unchanged.
 fn result_of(
-    segment: &StoredSegment,
+    segment: &SegmentStorageState,
     under: &[u8],
     records: &[RedoRecord],
-) -> Result<Lz4Bytes, StoreError> {
+) -> Result<Lz4Bytes, SegmentStoreError> {
     if let [only] = records
         && let PageChange::CompressedImage(bytes) = &only.change
     {
@@ -295,7 +300,7 @@ fn result_of(
 }
 
 /// The next batch of log records to apply to pages: up to the LSN `target`, and touching at most `pages_max` pages.
-fn chunk_of(segment: &StoredSegment, target: Lsn, pages_max: usize) -> Vec<RecordIndexEntry> {
+fn chunk_of(segment: &SegmentStorageState, target: Lsn, pages_max: usize) -> Vec<RecordIndexEntry> {
     let index = segment.index();
     let mut bytes = 0;
     let mut pages = HashSet::new();

@@ -14,7 +14,7 @@ use bytes::{Buf, BufMut, Bytes};
 use quorate_cipher::Cipher;
 
 use crate::protocol::{
-    GroupIndex, Lsn, Lz4Bytes, PageChange, PageId, RecordHeader, RedoRecord, SegmentId,
+    GroupIndex, Lsn, Lz4Bytes, PageChange, PageId, RecordLogPosition, RedoRecord, SegmentId,
     VolumeEpoch, VolumeId, get_spans, put_spans,
 };
 
@@ -237,11 +237,11 @@ fn put_change(out: &mut Vec<u8>, change: &PageChange) {
 }
 
 /// Decodes a record's header and page id.
-pub(super) fn get_place(bytes: &mut impl Buf) -> Option<(RecordHeader, PageId)> {
+pub(super) fn get_place(bytes: &mut impl Buf) -> Option<(RecordLogPosition, PageId)> {
     if bytes.remaining() < PLACE_BYTES {
         return None;
     }
-    let header = RecordHeader {
+    let header = RecordLogPosition {
         lsn: Lsn(bytes.get_u64_le()),
         previous: Lsn(bytes.get_u64_le()),
         epoch: VolumeEpoch(bytes.get_u64_le()),
@@ -332,7 +332,7 @@ mod tests {
         let numbers = (any::<u64>(), any::<u64>(), any::<u64>(), any::<u64>());
         (numbers, any::<bool>(), change).prop_map(
             |((lsn, previous, epoch, page), consistency_point, change)| RedoRecord {
-                header: RecordHeader {
+                header: RecordLogPosition {
                     lsn: Lsn(lsn),
                     previous: Lsn(previous),
                     epoch: VolumeEpoch(epoch),

@@ -17,9 +17,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocol::{Lsn, PageId};
 
-use super::error::StoreError;
-use super::page_store::{PageStore, PageVersion};
-use super::segment::StoredSegment;
+use super::error::SegmentStoreError;
+use super::page_store::{PageStore, StoredPageVersion};
+use super::segment::SegmentStorageState;
 
 /// The first number for separately allocated copy-on-write layers. A layer with a lower number has its segment's number.
 const FIRST_LAYER: u32 = 1 << 31;
@@ -78,7 +78,7 @@ impl CowLayerStack {
 
 /// A stored page version, and whether it is in the segment's writable copy-on-write layer.
 pub(super) struct LayerPageVersion {
-    pub(super) version: PageVersion,
+    pub(super) version: StoredPageVersion,
     pub(super) is_own: bool,
 }
 
@@ -111,7 +111,7 @@ impl PageStore {
         layers: &CowLayerStack,
         page: PageId,
         at: Lsn,
-    ) -> Result<Option<LayerPageVersion>, StoreError> {
+    ) -> Result<Option<LayerPageVersion>, SegmentStoreError> {
         for layer in std::iter::once(layers.own).chain(self.below_with(layers, page)) {
             if let Some(version) = self.newest(layer, page, at)? {
                 let is_own = layer == layers.own;
@@ -126,7 +126,7 @@ impl PageStore {
         &self,
         layers: &CowLayerStack,
         page: PageId,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<bool, SegmentStoreError> {
         for layer in self.below_with(layers, page) {
             if self.newest(layer, page, Lsn(u64::MAX))?.is_some() {
                 return Ok(true);
@@ -141,9 +141,9 @@ impl PageStore {
         &self,
         layers: &CowLayerStack,
         from: PageId,
-    ) -> impl Iterator<Item = Result<PageVersion, StoreError>> {
+    ) -> impl Iterator<Item = Result<StoredPageVersion, SegmentStoreError>> {
         let of_layer = |layer| self.versions(layer, from);
-        LayerMergeIterator::new(layers.all().map(of_layer), |version: &PageVersion| {
+        LayerMergeIterator::new(layers.all().map(of_layer), |version: &StoredPageVersion| {
             version.page
         })
     }
@@ -153,13 +153,13 @@ impl PageStore {
         &self,
         layers: &CowLayerStack,
         from: PageId,
-    ) -> impl Iterator<Item = Result<PageId, StoreError>> {
+    ) -> impl Iterator<Item = Result<PageId, SegmentStoreError>> {
         let of_layer = |layer| self.pages_stored(layer, from);
         LayerMergeIterator::new(layers.all().map(of_layer), |page: &PageId| *page)
     }
 
     /// An unused number for a copy-on-write layer.
-    pub(super) fn free_layer(&self) -> Result<u32, StoreError> {
+    pub(super) fn free_layer(&self) -> Result<u32, SegmentStoreError> {
         let highest = self.layers()?.into_iter().max().unwrap_or(0);
         Ok(highest.saturating_add(1).max(FIRST_LAYER))
     }
@@ -174,7 +174,7 @@ struct LayerMergeIterator<I: Iterator, F> {
 
 impl<T, I, F> LayerMergeIterator<I, F>
 where
-    I: Iterator<Item = Result<T, StoreError>>,
+    I: Iterator<Item = Result<T, SegmentStoreError>>,
     F: Fn(&T) -> PageId,
 {
     fn new(layers: impl Iterator<Item = I>, page_of: F) -> LayerMergeIterator<I, F> {
@@ -188,10 +188,10 @@ where
 
 impl<T, I, F> Iterator for LayerMergeIterator<I, F>
 where
-    I: Iterator<Item = Result<T, StoreError>>,
+    I: Iterator<Item = Result<T, SegmentStoreError>>,
     F: Fn(&T) -> PageId,
 {
-    type Item = Result<T, StoreError>;
+    type Item = Result<T, SegmentStoreError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
@@ -218,6 +218,6 @@ where
 }
 
 /// Whether a segment's stack of copy-on-write layers is still `layers`, as when a page lookup began.
-pub(super) fn is_unmoved(segment: &StoredSegment, layers: &Arc<CowLayerStack>) -> bool {
+pub(super) fn is_unmoved(segment: &SegmentStorageState, layers: &Arc<CowLayerStack>) -> bool {
     Arc::ptr_eq(layers, &segment.layers())
 }

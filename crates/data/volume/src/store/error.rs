@@ -7,7 +7,7 @@ use crate::protocol::{Lsn, PageId, SegmentId};
 
 /// An error of the segment store.
 #[derive(Debug, thiserror::Error)]
-pub enum StoreError {
+pub enum SegmentStoreError {
     /// A write or a sync failed earlier: the store answers nothing any more, and its process should end.
     #[error("the segment store has stopped: {0}")]
     Stopped(Arc<str>),

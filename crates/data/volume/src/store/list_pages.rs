@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use crate::protocol::{Lsn, PageId, SegmentId};
 
 use super::cow_layers::is_unmoved;
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::read::check_age;
-use super::segment::StoredSegment;
+use super::segment::SegmentStorageState;
 use super::segment_store::SegmentStore;
 
 /// A batch of page ids, and the page to resume at; none at the end.
@@ -25,7 +25,7 @@ impl SegmentStore {
         from: PageId,
         at: Lsn,
         pages_max: usize,
-    ) -> Result<StoredPageIdBatch, StoreError> {
+    ) -> Result<StoredPageIdBatch, SegmentStoreError> {
         let segment = self.segment(segment)?;
         self.attempt(|| self.try_list(&segment, from, at, pages_max))
     }
@@ -40,7 +40,7 @@ impl SegmentStore {
         page: PageId,
         since: Lsn,
         at: Lsn,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<bool, SegmentStoreError> {
         let segment = self.segment(segment)?;
         self.attempt(|| {
             // Read the log index before the page store. A record leaves the index only after it is in the page store, so none is
@@ -65,11 +65,11 @@ impl SegmentStore {
     /// One attempt to list pages. None if the segment's copy-on-write layers changed meanwhile.
     fn try_list(
         &self,
-        segment: &StoredSegment,
+        segment: &SegmentStorageState,
         from: PageId,
         at: Lsn,
         pages_max: usize,
-    ) -> Result<Option<StoredPageIdBatch>, StoreError> {
+    ) -> Result<Option<StoredPageIdBatch>, SegmentStoreError> {
         // Read the log index before the page store. A record leaves the index only after it is in the page store, so none is
         // missed.
         let mut pages: BTreeSet<PageId> = segment.index().pages_waiting(from, at);

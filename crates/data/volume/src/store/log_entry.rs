@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::protocol::{Lsn, RecordHeader, RedoRecord, SegmentId, VolumeEpoch};
+use crate::protocol::{Lsn, RecordLogPosition, RedoRecord, SegmentId, VolumeEpoch};
 
 /// An entry of the node's log, which all segments in its store share.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub struct SegmentAtStartup {
     /// The lowest LSN at which the segment's pages can be read.
     pub oldest: Lsn,
     /// The headers of the records above `coalesced_to`, in LSN order. There may be gaps between them.
-    pub headers: Vec<RecordHeader>,
+    pub headers: Vec<RecordLogPosition>,
     /// The segment's data loss from checksum failures. It is reported at each start, until a new protocol state is stored.
     pub damage: Option<SegmentDamage>,
 }

@@ -35,7 +35,7 @@
 mod append;
 mod coalesce;
 mod codec;
-mod copy;
+mod copy_and_scrub;
 mod cow_layers;
 mod durable_end;
 mod error;
@@ -64,8 +64,8 @@ mod truncate;
 mod tests;
 
 pub(crate) use codec::{get_record, put_record};
-pub use copy::{PageCopyBatch, ScrubBatchResult};
-pub use error::StoreError;
+pub use copy_and_scrub::{PageCopyBatch, ScrubBatchResult};
+pub use error::SegmentStoreError;
 pub use faults::InjectedFaults;
 pub use log_entry::{
     RecordsAfterLsn, SegmentAtStartup, SegmentDamage, SegmentLsnBounds, SegmentUsage,

@@ -9,15 +9,15 @@ use quorate_cipher::EncryptionMarkerFile;
 use super::codec::{BATCH_HEADER_BYTES, finish_batch};
 use super::cow_layers::CowLayerStack;
 use super::durable_end::read_durable_end;
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::log::{LogResumePoint, LogWriterThread};
 use super::log_entry::SegmentAtStartup;
-use super::log_file_parser::{LogFilePart, frames, walk};
+use super::log_file_parser::{ParsedLogFileRegion, frames, walk};
 use super::log_files::LogFiles;
 use super::options::SegmentStoreOptions;
 use super::page_store::{PageStore, SegmentMetadata};
 use super::replay::{LogReplayResult, ReplayStartPositions, SegmentReplayState, header_of, replay};
-use super::segment::StoredSegment;
+use super::segment::SegmentStorageState;
 use super::segment_store::{SegmentStore, SegmentStoreInner, SegmentsById};
 
 impl SegmentStore {
@@ -30,7 +30,7 @@ impl SegmentStore {
     pub fn open(
         folder: &Path,
         options: SegmentStoreOptions,
-    ) -> Result<(SegmentStore, Vec<SegmentAtStartup>), StoreError> {
+    ) -> Result<(SegmentStore, Vec<SegmentAtStartup>), SegmentStoreError> {
         let mark = EncryptionMarkerFile::open(folder, &options.cipher)?;
         // Open the page store first: its lock also keeps other processes away from the log.
         let pages = PageStore::open(folder, &options)?;
@@ -80,7 +80,7 @@ impl SegmentStore {
 pub(super) fn read_log(
     files: &LogFiles,
     durable_end: u64,
-) -> Result<(LogResumePoint, LogReplayResult, bool), StoreError> {
+) -> Result<(LogResumePoint, LogReplayResult, bool), SegmentStoreError> {
     let mut tail = seal_tail(files, durable_end)?;
     let mut replayed = replay(files, tail.end, &ReplayStartPositions::new())?;
     let damaged = replayed.damaged;
@@ -93,7 +93,7 @@ pub(super) fn read_log(
 
 /// Starts a new log file with a copy of the intact part of the log's last batch. That batch may never have been synced: after a
 /// failed fsync, the page cache still serves it.
-fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<LogResumePoint, StoreError> {
+fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<LogResumePoint, SegmentStoreError> {
     let Some(newest) = files.starts().last().copied() else {
         let file = files.create(0, 1, &[])?;
         return Ok(LogResumePoint {
@@ -109,7 +109,7 @@ fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<LogResumePoint, Store
     let mut start = newest;
     let mut batch = Vec::new();
     for part in walk(&contents, newest, None) {
-        let LogFilePart::Batch { position, body } = part else {
+        let ParsedLogFileRegion::Batch { position, body } = part else {
             continue;
         };
         let mut intact = 0;
@@ -171,7 +171,7 @@ fn join(
     pages: &PageStore,
     mut replayed: LogReplayResult,
     damaged: bool,
-) -> Result<RecoveredSegments, StoreError> {
+) -> Result<RecoveredSegments, SegmentStoreError> {
     let mut joined = RecoveredSegments::default();
     let mut metas = BTreeMap::new();
     for (number, meta) in pages.metas()? {
@@ -217,7 +217,7 @@ fn assemble(
     mut building: SegmentReplayState,
     meta: Option<Option<SegmentMetadata>>,
     layers: CowLayerStack,
-) -> Option<(Arc<StoredSegment>, SegmentAtStartup)> {
+) -> Option<(Arc<SegmentStorageState>, SegmentAtStartup)> {
     if meta == Some(None) {
         // The segment's metadata is damaged, so it is unknown which pages should exist.
         building.index.clear();
@@ -240,7 +240,7 @@ fn assemble(
     }
     // Note the damage in memory. `heal` writes it to the log later.
     index.damage = damage.map(|damage| (damage, index.damage.map_or(0, |(_, at)| at)));
-    let segment = StoredSegment::new(id, number, page_bytes, index, layers, stored_bytes);
+    let segment = SegmentStorageState::new(id, number, page_bytes, index, layers, stored_bytes);
     let counter = segment.as_found();
     Some((Arc::new(segment), counter))
 }

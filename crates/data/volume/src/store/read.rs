@@ -4,14 +4,14 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use crate::protocol::{Lsn, PageId, RecordHeader, RedoRecord, SegmentId};
+use crate::protocol::{Lsn, PageId, RecordLogPosition, RedoRecord, SegmentId};
 
 use super::codec::{get_encrypted_record, open_frame};
 use super::cow_layers::is_unmoved;
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::log_entry::{RecordsAfterLsn, SegmentLsnBounds, SegmentUsage};
-use super::page_store::{PageVersion, with_zeros};
-use super::segment::{RecordIndexEntry, StoredSegment};
+use super::page_store::{StoredPageVersion, with_zeros};
+use super::segment::{RecordIndexEntry, SegmentStorageState};
 use super::segment_store::SegmentStore;
 
 /// Maximum attempts at a read. It is retried if its data was moved concurrently.
@@ -28,7 +28,7 @@ impl SegmentStore {
         segment: &SegmentId,
         page: PageId,
         at: Lsn,
-    ) -> Result<Bytes, StoreError> {
+    ) -> Result<Bytes, SegmentStoreError> {
         let segment = self.segment(segment)?;
         self.attempt(|| self.try_read(&segment, page, at))
     }
@@ -36,10 +36,10 @@ impl SegmentStore {
     /// One attempt to read a page. None if its data was moved concurrently.
     fn try_read(
         &self,
-        segment: &StoredSegment,
+        segment: &SegmentStorageState,
         page: PageId,
         at: Lsn,
-    ) -> Result<Option<Bytes>, StoreError> {
+    ) -> Result<Option<Bytes>, SegmentStoreError> {
         // Read the log index before the page store. A record leaves the index only after it is in the page store, so none is
         // missed.
         let slots = segment.index().of_page(page, at);
@@ -88,7 +88,7 @@ impl SegmentStore {
         segment: &SegmentId,
         after: Lsn,
         bytes_max: usize,
-    ) -> Result<RecordsAfterLsn, StoreError> {
+    ) -> Result<RecordsAfterLsn, SegmentStoreError> {
         let segment = self.segment(segment)?;
         self.attempt(|| {
             let slots: Vec<RecordIndexEntry> = {
@@ -126,7 +126,7 @@ impl SegmentStore {
         &self,
         segment: &SegmentId,
         above: Lsn,
-    ) -> Result<Vec<RecordHeader>, StoreError> {
+    ) -> Result<Vec<RecordLogPosition>, SegmentStoreError> {
         let segment = self.segment(segment)?;
         let index = segment.index();
         Ok(index.above(above).map(|slot| slot.header).collect())
@@ -136,7 +136,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
-    pub fn extent(&self, segment: &SegmentId) -> Result<SegmentLsnBounds, StoreError> {
+    pub fn extent(&self, segment: &SegmentId) -> Result<SegmentLsnBounds, SegmentStoreError> {
         let segment = self.segment(segment)?;
         let index = segment.index();
         Ok(SegmentLsnBounds {
@@ -151,7 +151,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
-    pub fn usage(&self, segment: &SegmentId) -> Result<SegmentUsage, StoreError> {
+    pub fn usage(&self, segment: &SegmentId) -> Result<SegmentUsage, SegmentStoreError> {
         let segment = self.segment(segment)?;
         let page_bytes = segment.stored_bytes.load(Ordering::Relaxed);
         let index = segment.index();
@@ -165,9 +165,9 @@ impl SegmentStore {
     /// Reads a stored page version's bytes.
     pub(super) fn content(
         &self,
-        segment: &StoredSegment,
-        version: &PageVersion,
-    ) -> Result<Bytes, StoreError> {
+        segment: &SegmentStorageState,
+        version: &StoredPageVersion,
+    ) -> Result<Bytes, SegmentStoreError> {
         self.log()
             .progress
             .poison_on_error(self.inner.pages.content(&segment.id, version))
@@ -176,9 +176,9 @@ impl SegmentStore {
     /// Reads the log record that an index entry points to; none when its log file was removed meanwhile.
     pub(super) fn record_of(
         &self,
-        segment: &StoredSegment,
+        segment: &SegmentStorageState,
         slot: &RecordIndexEntry,
-    ) -> Result<Option<RedoRecord>, StoreError> {
+    ) -> Result<Option<RedoRecord>, SegmentStoreError> {
         if let Some(record) = &slot.record {
             return Ok(Some(record.clone()));
         }
@@ -199,28 +199,28 @@ impl SegmentStore {
 
     pub(super) fn attempt<T>(
         &self,
-        mut read: impl FnMut() -> Result<Option<T>, StoreError>,
-    ) -> Result<T, StoreError> {
+        mut read: impl FnMut() -> Result<Option<T>, SegmentStoreError>,
+    ) -> Result<T, SegmentStoreError> {
         for _ in 0..READ_ATTEMPTS_MAX {
             if let Some(answer) = read()? {
                 return Ok(answer);
             }
         }
-        Err(StoreError::Io(std::io::Error::other(
+        Err(SegmentStoreError::Io(std::io::Error::other(
             "the log moves faster than it is read",
         )))
     }
 }
 
 /// Checks that the segment has not been dropped, and still has the page versions for the LSN `at`.
-pub(super) fn check_age(segment: &StoredSegment, at: Lsn) -> Result<(), StoreError> {
+pub(super) fn check_age(segment: &SegmentStorageState, at: Lsn) -> Result<(), SegmentStoreError> {
     let index = segment.index();
     if index.dropped {
-        return Err(StoreError::UnknownSegment(segment.id.clone()));
+        return Err(SegmentStoreError::UnknownSegment(segment.id.clone()));
     }
     if !index.is_read(at) {
         let oldest = index.oldest();
-        return Err(StoreError::TooOld { at, oldest });
+        return Err(SegmentStoreError::TooOld { at, oldest });
     }
     Ok(())
 }

@@ -5,27 +5,27 @@ use std::sync::{Mutex, PoisonError, Weak};
 
 use crate::protocol::Lsn;
 
-use super::segment::StoredSegment;
+use super::segment::SegmentStorageState;
 
 /// Bytes that a record takes in memory besides its payload, about.
 const RECORD_OVERHEAD_BYTES: u64 = 200;
 
 struct CachedRecord {
-    segment: Weak<StoredSegment>,
+    segment: Weak<SegmentStorageState>,
     lsn: Lsn,
     position: u64,
     bytes: u64,
 }
 
 #[derive(Default)]
-struct EvictionQueue {
+struct RecordEvictionQueue {
     held: VecDeque<CachedRecord>,
     bytes: u64,
 }
 
 pub(super) struct RecordCache {
     bytes_max: u64,
-    line: Mutex<EvictionQueue>,
+    line: Mutex<RecordEvictionQueue>,
 }
 
 impl RecordCache {
@@ -39,7 +39,7 @@ impl RecordCache {
     /// Registers a log record in the memory cache, for size accounting and later eviction.
     pub(super) fn hold(
         &self,
-        segment: Weak<StoredSegment>,
+        segment: Weak<SegmentStorageState>,
         lsn: Lsn,
         position: u64,
         payload: usize,

@@ -13,11 +13,11 @@ use super::codec::{
     FILE_VERSION, LogFileHeader, LogFrame, LogFrameKind, get_create, get_damage, get_discard,
     get_place,
 };
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::log_entry::SegmentDamage;
-use super::log_file_parser::{LogFilePart, frames, walk};
+use super::log_file_parser::{ParsedLogFileRegion, frames, walk};
 use super::log_files::LogFiles;
-use super::segment::{RecordIndex, RecordIndexEntry};
+use super::segment::{RecordIndexEntry, SegmentRecordIndex};
 
 /// For each segment number, the position in the store's log from which startup replays that segment's entries.
 pub(super) type ReplayStartPositions = HashMap<u32, u64>;
@@ -38,7 +38,7 @@ pub(super) struct LogReplayResult {
 pub(super) struct SegmentReplayState {
     /// The segment's id and page size; none until log replay has read a frame that contains them.
     pub(super) identity: Option<(SegmentId, u32)>,
-    pub(super) index: RecordIndex,
+    pub(super) index: SegmentRecordIndex,
     /// The corruption that the current log replay found in this segment's frames.
     pub(super) found: Option<SegmentDamage>,
 }
@@ -74,7 +74,7 @@ pub(super) fn replay(
     files: &LogFiles,
     end: u64,
     restarts: &ReplayStartPositions,
-) -> Result<LogReplayResult, StoreError> {
+) -> Result<LogReplayResult, SegmentStoreError> {
     let mut replayed = LogReplayResult::default();
     let starts = files.starts();
     for (i, start) in starts.iter().enumerate() {
@@ -88,8 +88,10 @@ pub(super) fn replay(
         let end = starts.get(i + 1).copied().unwrap_or(end);
         for part in walk(&contents, *start, Some(end)) {
             match part {
-                LogFilePart::Hole { position } => replayed.hole(position, restarts),
-                LogFilePart::Batch { position, body } => replayed.batch(position, body, restarts),
+                ParsedLogFileRegion::Hole { position } => replayed.hole(position, restarts),
+                ParsedLogFileRegion::Batch { position, body } => {
+                    replayed.batch(position, body, restarts)
+                }
             }
         }
     }
@@ -97,12 +99,17 @@ pub(super) fn replay(
 }
 
 /// The header of a file; none when it is damaged.
-pub(super) fn header_of(contents: &Bytes, start: u64) -> Result<Option<LogFileHeader>, StoreError> {
+pub(super) fn header_of(
+    contents: &Bytes,
+    start: u64,
+) -> Result<Option<LogFileHeader>, SegmentStoreError> {
     match LogFileHeader::decode(contents) {
-        Some(header) if !(1..=FILE_VERSION).contains(&header.version) => Err(StoreError::Version {
-            what: "a log file",
-            version: header.version,
-        }),
+        Some(header) if !(1..=FILE_VERSION).contains(&header.version) => {
+            Err(SegmentStoreError::Version {
+                what: "a log file",
+                version: header.version,
+            })
+        }
         header => Ok(header.filter(|header| header.start == start)),
     }
 }

@@ -17,10 +17,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
-use crate::protocol::{Lsn, PageId, RecordHeader, RedoRecord, SegmentId, VolumeEpoch};
+use crate::protocol::{Lsn, PageId, RecordLogPosition, RedoRecord, SegmentId, VolumeEpoch};
 
 use super::cow_layers::CowLayerStack;
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::log_entry::{SegmentAtStartup, SegmentDamage};
 use super::readable_lsns::ReadableLsns;
 
@@ -28,27 +28,27 @@ use super::readable_lsns::ReadableLsns;
 pub(super) const UNREADABLE: Lsn = Lsn(u64::MAX);
 
 /// The in-memory state of one volume segment in this node's store.
-pub(super) struct StoredSegment {
+pub(super) struct SegmentStorageState {
     pub(super) id: SegmentId,
     pub(super) number: u32,
     pub(super) page_bytes: u32,
-    index: Mutex<RecordIndex>,
+    index: Mutex<SegmentRecordIndex>,
     pages: Mutex<()>,
     layers: Mutex<Arc<CowLayerStack>>,
     /// Bytes of the segment's stored pages. Updated only under the `pages` lock.
     pub(super) stored_bytes: AtomicU64,
 }
 
-impl StoredSegment {
+impl SegmentStorageState {
     pub(super) fn new(
         id: SegmentId,
         number: u32,
         page_bytes: u32,
-        index: RecordIndex,
+        index: SegmentRecordIndex,
         layers: CowLayerStack,
         stored_bytes: u64,
-    ) -> StoredSegment {
-        StoredSegment {
+    ) -> SegmentStorageState {
+        SegmentStorageState {
             id,
             number,
             page_bytes,
@@ -75,13 +75,13 @@ impl StoredSegment {
     }
 
     /// Locks the segment's in-memory index of log records. Hold it briefly, and never across disk I/O.
-    pub(super) fn index(&self) -> MutexGuard<'_, RecordIndex> {
+    pub(super) fn index(&self) -> MutexGuard<'_, SegmentRecordIndex> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn bad_record(&self, lsn: Lsn) -> StoreError {
+    pub(super) fn bad_record(&self, lsn: Lsn) -> SegmentStoreError {
         let segment = self.id.clone();
-        StoreError::BadRecord { segment, lsn }
+        SegmentStoreError::BadRecord { segment, lsn }
     }
 
     /// The copy-on-write layers that hold the segment's pages. They do not change while its page write lock is held.
@@ -104,7 +104,7 @@ impl StoredSegment {
 /// An index entry for one log record: its location in the log, and its cached content.
 #[derive(Debug, Clone)]
 pub(super) struct RecordIndexEntry {
-    pub(super) header: RecordHeader,
+    pub(super) header: RecordLogPosition,
     pub(super) page: PageId,
     /// The position of the record's frame in the log.
     pub(super) position: u64,
@@ -115,7 +115,7 @@ pub(super) struct RecordIndexEntry {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct RecordIndex {
+pub(super) struct SegmentRecordIndex {
     records: BTreeMap<Lsn, RecordIndexEntry>,
     /// For each page, the LSNs of its records above `coalesced_to`, ascending.
     by_page: HashMap<PageId, Vec<Lsn>>,
@@ -144,7 +144,7 @@ pub(super) struct RecordIndex {
     pub(super) dropped: bool,
 }
 
-impl RecordIndex {
+impl SegmentRecordIndex {
     /// Adds a log record to the index, replacing any with the same LSN. False if that LSN is already applied to pages.
     pub(super) fn insert(&mut self, slot: RecordIndexEntry) -> bool {
         let lsn = slot.header.lsn;

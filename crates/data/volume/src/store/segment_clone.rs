@@ -11,9 +11,9 @@ use std::sync::{MutexGuard, PoisonError};
 use crate::protocol::{Lsn, Lz4Bytes, PageId, SegmentId};
 
 use super::cow_layers::CowLayerStack;
-use super::error::StoreError;
-use super::page_store::{PageStoreBatch, PageVersion, SegmentMetadata};
-use super::segment::StoredSegment;
+use super::error::SegmentStoreError;
+use super::page_store::{PageStoreBatch, SegmentMetadata, StoredPageVersion};
+use super::segment::SegmentStorageState;
 use super::segment_store::SegmentStore;
 
 /// The progress of merging a formerly shared copy-on-write layer into a segment's writable layer.
@@ -38,7 +38,7 @@ impl SegmentStore {
         source: &SegmentId,
         copy: &SegmentId,
         coalesced_to: Lsn,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), SegmentStoreError> {
         let source = self.segment(source)?;
         let copy = self.segment(copy)?;
         let _layering = self.lock_layers();
@@ -47,7 +47,7 @@ impl SegmentStore {
         let oldest = {
             let index = source.index();
             if index.coalesced_to != coalesced_to || index.oldest() > coalesced_to {
-                return Err(StoreError::Refused(
+                return Err(SegmentStoreError::Refused(
                     "a copy as of another record than the pages are",
                 ));
             }
@@ -57,13 +57,13 @@ impl SegmentStore {
         {
             let index = copy.index();
             if index.coalesced_to != Lsn(0) || copy.layers().all().ne([copy.number]) {
-                return Err(StoreError::Refused(
+                return Err(SegmentStoreError::Refused(
                     "a copy into a segment that holds something",
                 ));
             }
         }
         if shared.is_deep() {
-            return Err(StoreError::Refused(
+            return Err(SegmentStoreError::Refused(
                 "a copy of pages that lie in too many layers",
             ));
         }
@@ -86,7 +86,7 @@ impl SegmentStore {
         };
         store.put_meta(&mut batch, copy.number, &meta);
         if source.index().dropped || copy.index().dropped {
-            return Err(StoreError::UnknownSegment(source.id.clone()));
+            return Err(SegmentStoreError::UnknownSegment(source.id.clone()));
         }
         self.log().progress.poison_on_error(store.commit(batch))?;
         self.log().progress.poison_on_error(store.persist())?;
@@ -125,7 +125,7 @@ impl SegmentStore {
         segment: &SegmentId,
         from: PageId,
         pages_max: usize,
-    ) -> Result<Option<PageId>, StoreError> {
+    ) -> Result<Option<PageId>, SegmentStoreError> {
         let segment = self.segment(segment)?;
         let _layering = self.lock_layers();
         let layers = segment.layers();
@@ -154,12 +154,12 @@ impl SegmentStore {
 
     fn fold_pages(
         &self,
-        segment: &StoredSegment,
+        segment: &SegmentStorageState,
         layers: &CowLayerStack,
         layer: u32,
         from: PageId,
         pages_max: usize,
-    ) -> Result<LayerMergeProgress, StoreError> {
+    ) -> Result<LayerMergeProgress, SegmentStoreError> {
         let store = &self.inner.pages;
         let progress = &self.log().progress;
         let (coalesced_to, kept) = {
@@ -188,7 +188,7 @@ impl SegmentStore {
             last = Some(version.page);
             let own = store.versions(layers.own, version.page);
             let own = own.take_while(|own| own.as_ref().is_ok_and(|v| v.page == version.page));
-            let own: Vec<PageVersion> = progress.poison_on_error(own.collect())?;
+            let own: Vec<StoredPageVersion> = progress.poison_on_error(own.collect())?;
             let lowest = own.last().map(|own| own.lsn);
             // Keep the lower copy-on-write layer's page version if a reader's LSN is below all of the segment's own versions.
             let is_needed = lowest.is_none_or(|lowest| kept.needs(version.lsn, lowest));
@@ -213,9 +213,9 @@ impl SegmentStore {
     /// caller holds the layering lock and the page write lock. `batch` takes effect once the segment has no page left.
     pub(super) fn empty_layers(
         &self,
-        segment: &StoredSegment,
+        segment: &SegmentStorageState,
         mut batch: PageStoreBatch,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), SegmentStoreError> {
         let store = &self.inner.pages;
         let progress = &self.log().progress;
         let number = segment.number;
@@ -235,7 +235,7 @@ impl SegmentStore {
     }
 
     /// Removes the copy-on-write layers that no segment uses. The caller holds the layering lock.
-    pub(super) fn sweep_layers(&self) -> Result<(), StoreError> {
+    pub(super) fn sweep_layers(&self) -> Result<(), SegmentStoreError> {
         let store = &self.inner.pages;
         let progress = &self.log().progress;
         let in_use = self.layers_in_use();

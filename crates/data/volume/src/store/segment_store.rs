@@ -7,13 +7,13 @@ use quorate_cipher::EncryptionMarkerFile;
 
 use crate::protocol::SegmentId;
 
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::log::{LogWriterThread, StoreLog};
 use super::log_entry::{SegmentAtStartup, StoreLogPosition};
 use super::page_store::PageStore;
-use super::segment::StoredSegment;
+use super::segment::SegmentStorageState;
 
-pub(super) type SegmentsById = BTreeMap<SegmentId, Arc<StoredSegment>>;
+pub(super) type SegmentsById = BTreeMap<SegmentId, Arc<SegmentStorageState>>;
 
 /// The store of one node's segments. It is cheap to clone. Dropping the last clone writes the queued entries, and stops the log's
 /// writer.
@@ -31,7 +31,7 @@ pub(super) struct SegmentStoreInner {
     /// The store's segments. It changes only under the log queue's lock, so its changes have the same order as the log.
     pub(super) registry: RwLock<SegmentsById>,
     /// Deleted segments that may still have rows in the page store.
-    pub(super) dropped: Mutex<Vec<Arc<StoredSegment>>>,
+    pub(super) dropped: Mutex<Vec<Arc<SegmentStorageState>>>,
     /// Held while copy-on-write layers change.
     pub(super) layering: Mutex<()>,
     /// A lock that is held while the segment store truncates its log.
@@ -51,21 +51,24 @@ impl SegmentStore {
         &self.inner.running.log
     }
 
-    pub(super) fn segment(&self, id: &SegmentId) -> Result<Arc<StoredSegment>, StoreError> {
+    pub(super) fn segment(
+        &self,
+        id: &SegmentId,
+    ) -> Result<Arc<SegmentStorageState>, SegmentStoreError> {
         self.log().progress.check()?;
         let registry = self.inner.registry.read();
         let registry = registry.unwrap_or_else(PoisonError::into_inner);
         let found = registry.get(id).cloned();
-        found.ok_or_else(|| StoreError::UnknownSegment(id.clone()))
+        found.ok_or_else(|| SegmentStoreError::UnknownSegment(id.clone()))
     }
 
-    pub(super) fn all_segments(&self) -> Vec<Arc<StoredSegment>> {
+    pub(super) fn all_segments(&self) -> Vec<Arc<SegmentStorageState>> {
         let registry = self.inner.registry.read();
         let registry = registry.unwrap_or_else(PoisonError::into_inner);
         registry.values().cloned().collect()
     }
 
-    pub(super) fn dropped(&self) -> MutexGuard<'_, Vec<Arc<StoredSegment>>> {
+    pub(super) fn dropped(&self) -> MutexGuard<'_, Vec<Arc<SegmentStorageState>>> {
         let dropped = self.inner.dropped.lock();
         dropped.unwrap_or_else(PoisonError::into_inner)
     }
@@ -90,7 +93,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
-    pub fn found(&self, id: &SegmentId) -> Result<SegmentAtStartup, StoreError> {
+    pub fn found(&self, id: &SegmentId) -> Result<SegmentAtStartup, SegmentStoreError> {
         Ok(self.segment(id)?.as_found())
     }
 
@@ -98,7 +101,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the store has stopped.
-    pub async fn synced(&self, position: StoreLogPosition) -> Result<(), StoreError> {
+    pub async fn synced(&self, position: StoreLogPosition) -> Result<(), SegmentStoreError> {
         self.log().progress.wait(position).await
     }
 
@@ -106,7 +109,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the store has stopped.
-    pub fn synced_blocking(&self, position: StoreLogPosition) -> Result<(), StoreError> {
+    pub fn synced_blocking(&self, position: StoreLogPosition) -> Result<(), SegmentStoreError> {
         self.log().progress.wait_blocking(position)
     }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
 use tokio::sync::watch;
 
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::log_entry::StoreLogPosition;
 
 #[derive(Debug, Clone, Default)]
@@ -56,20 +56,23 @@ impl LogSyncProgress {
         });
     }
 
-    pub(super) fn check(&self) -> Result<(), StoreError> {
+    pub(super) fn check(&self) -> Result<(), SegmentStoreError> {
         match &self.reached.borrow().failed {
-            Some(why) => Err(StoreError::Stopped(Arc::clone(why))),
+            Some(why) => Err(SegmentStoreError::Stopped(Arc::clone(why))),
             None => Ok(()),
         }
     }
 
     /// Passes `result` through, and stops the store for good if it is a disk error.
-    pub(super) fn poison_on_error<T, E>(&self, result: Result<T, E>) -> Result<T, StoreError>
+    pub(super) fn poison_on_error<T, E>(&self, result: Result<T, E>) -> Result<T, SegmentStoreError>
     where
-        E: Into<StoreError>,
+        E: Into<SegmentStoreError>,
     {
         result.map_err(Into::into).inspect_err(|error| {
-            if matches!(error, StoreError::Io(_) | StoreError::Pages(_)) {
+            if matches!(
+                error,
+                SegmentStoreError::Io(_) | SegmentStoreError::Pages(_)
+            ) {
                 self.fail(&error.to_string());
             }
         })
@@ -79,23 +82,26 @@ impl LogSyncProgress {
         &self,
         reached: &LogSyncState,
         position: StoreLogPosition,
-    ) -> Option<Result<(), StoreError>> {
+    ) -> Option<Result<(), SegmentStoreError>> {
         match &reached.failed {
-            Some(why) => Some(Err(StoreError::Stopped(Arc::clone(why)))),
+            Some(why) => Some(Err(SegmentStoreError::Stopped(Arc::clone(why)))),
             None => (reached.durable >= position.0).then_some(Ok(())),
         }
     }
 
-    pub(super) async fn wait(&self, position: StoreLogPosition) -> Result<(), StoreError> {
+    pub(super) async fn wait(&self, position: StoreLogPosition) -> Result<(), SegmentStoreError> {
         let mut seen = self.reached.subscribe();
         let reached = seen
             .wait_for(|reached| self.is_there(reached, position).is_some())
             .await
-            .map_err(|_| StoreError::Stopped(Arc::from("the store is closed")))?;
+            .map_err(|_| SegmentStoreError::Stopped(Arc::from("the store is closed")))?;
         self.is_there(&reached, position).unwrap_or(Ok(()))
     }
 
-    pub(super) fn wait_blocking(&self, position: StoreLogPosition) -> Result<(), StoreError> {
+    pub(super) fn wait_blocking(
+        &self,
+        position: StoreLogPosition,
+    ) -> Result<(), SegmentStoreError> {
         let mut held = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         loop {
             if let Some(answer) = self.is_there(&self.reached.borrow(), position) {

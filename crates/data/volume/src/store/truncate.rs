@@ -9,10 +9,10 @@ use std::sync::{Arc, PoisonError};
 use crate::protocol::{Lsn, RedoRecord};
 
 use super::codec::{LogFrameKind, put_create, put_damage, put_encrypted_record};
-use super::error::StoreError;
+use super::error::SegmentStoreError;
 use super::log::LogFrameQueue;
 use super::log_entry::StoreLogPosition;
-use super::segment::{RecordIndexEntry, StoredSegment};
+use super::segment::{RecordIndexEntry, SegmentStorageState};
 use super::segment_store::SegmentStore;
 
 /// Maximum bytes of live frames that log truncation rewrites in one batch.
@@ -38,7 +38,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// `BadRecord` when a record that is needed is damaged: repair it. Else when the store has stopped.
-    pub fn truncate_log(&self) -> Result<(), StoreError> {
+    pub fn truncate_log(&self) -> Result<(), SegmentStoreError> {
         let truncating = self.inner.truncating.lock();
         let _one = truncating.unwrap_or_else(PoisonError::into_inner);
         self.log().progress.check()?;
@@ -84,7 +84,7 @@ impl SegmentStore {
     }
 
     /// Syncs the page store, and returns the LSN up to which each segment's pages are durable.
-    fn persist(&self) -> Result<DurablePageLsns, StoreError> {
+    fn persist(&self) -> Result<DurablePageLsns, SegmentStoreError> {
         let coalesced = self.all_segments().into_iter();
         let coalesced = coalesced.map(|segment| (segment.number, segment.index().coalesced_to));
         let coalesced = coalesced.collect();
@@ -95,7 +95,11 @@ impl SegmentStore {
     }
 
     /// Rewrites all live frames before `end` to the end of the log, so that the old files can be deleted.
-    fn rewrite_live_frames(&self, end: u64, persisted: &DurablePageLsns) -> Result<(), StoreError> {
+    fn rewrite_live_frames(
+        &self,
+        end: u64,
+        persisted: &DurablePageLsns,
+    ) -> Result<(), SegmentStoreError> {
         for segment in self.all_segments() {
             let coalesced_to = persisted.get(&segment.number).copied();
             self.step()?;
@@ -105,7 +109,7 @@ impl SegmentStore {
         Ok(())
     }
 
-    fn carry_identity(&self, segment: &StoredSegment, end: u64) {
+    fn carry_identity(&self, segment: &SegmentStorageState, end: u64) {
         let log = self.log();
         let mut queue = log.queue();
         let mut index = segment.index();
@@ -134,10 +138,10 @@ impl SegmentStore {
 
     fn carry_records(
         &self,
-        segment: &Arc<StoredSegment>,
+        segment: &Arc<SegmentStorageState>,
         end: u64,
         coalesced_to: Lsn,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), SegmentStoreError> {
         let mut after = coalesced_to;
         loop {
             let slots = chunk_before(segment, after, end);
@@ -165,7 +169,7 @@ impl SegmentStore {
     fn carry_record(
         &self,
         queue: &mut LogFrameQueue,
-        segment: &Arc<StoredSegment>,
+        segment: &Arc<SegmentStorageState>,
         slot: &RecordIndexEntry,
         record: RedoRecord,
     ) {
@@ -189,7 +193,7 @@ impl SegmentStore {
         start: u64,
         end: u64,
         carried: StoreLogPosition,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), SegmentStoreError> {
         self.step()?;
         self.synced_blocking(carried)?;
         self.step()?;
@@ -205,13 +209,13 @@ impl SegmentStore {
         self.step()
     }
 
-    fn step(&self) -> Result<(), StoreError> {
+    fn step(&self) -> Result<(), SegmentStoreError> {
         let step = self.log().options.faults.before_step();
         self.log().progress.poison_on_error(step)
     }
 
     /// Repairs a damaged log: rewrites all intact data to its end, marks that as the new start, and deletes the older files.
-    pub(super) fn heal(&self) -> Result<(), StoreError> {
+    pub(super) fn heal(&self) -> Result<(), SegmentStoreError> {
         let truncating = self.inner.truncating.lock();
         let _one = truncating.unwrap_or_else(PoisonError::into_inner);
         let persisted = self.persist()?;
@@ -240,7 +244,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the disk lacks space, or damage keeps a file. It may be called again.
-    pub fn encrypt_old_data(&self) -> Result<(), StoreError> {
+    pub fn encrypt_old_data(&self) -> Result<(), SegmentStoreError> {
         if !self.has_old_data() {
             return Ok(());
         }
@@ -276,7 +280,7 @@ impl SegmentStore {
         &self,
         begin: u64,
         position: StoreLogPosition,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), SegmentStoreError> {
         loop {
             match self.log().files.starts()[..] {
                 [start, end, ..] if end <= begin => self.remove_file(start, end, position)?,
@@ -287,7 +291,7 @@ impl SegmentStore {
 }
 
 /// A batch of the records above the LSN `after` whose log position is before `end`.
-fn chunk_before(segment: &StoredSegment, after: Lsn, end: u64) -> Vec<RecordIndexEntry> {
+fn chunk_before(segment: &SegmentStorageState, after: Lsn, end: u64) -> Vec<RecordIndexEntry> {
     let index = segment.index();
     let mut bytes = 0;
     let before = index.above(after).filter(|slot| slot.position < end);

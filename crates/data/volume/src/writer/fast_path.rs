@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use quorate_region::transport::BlockingRpcClient;
 
-use crate::layout::SegmentLocation;
+use crate::layout::SegmentNodeAddress;
 use crate::protocol::{AppendMessage, GroupIndex, Lsn};
 use crate::segment_rpc::{APPEND, AppendAck, AppendRequest};
-use crate::writer::outgoing_records::OutgoingRecords;
+use crate::writer::outgoing_records::WriterSendState;
 use crate::writer::volume::SharedWriterState;
 
 /// Maximum record bytes for the commit fast path. More might not fit into the socket's buffer.
@@ -54,22 +54,22 @@ impl FastPathConnection {
 }
 
 /// An append in flight to one node, sent by the committing thread itself (the fast path).
-pub(super) struct FastAppend {
+pub(super) struct InFlightFastAppend {
     lane: BlockingRpcClient,
-    place: SegmentLocation,
+    place: SegmentNodeAddress,
     to: AppendRequest,
     after: Lsn,
     last: Lsn,
 }
 
-impl OutgoingRecords {
+impl WriterSendState {
     /// Takes a node's fast-path connection, with the records that the node lacks. `None` if the background sender must send them
     /// instead.
     pub(super) fn begin_fast_append(
         &mut self,
         group: GroupIndex,
-        place: &SegmentLocation,
-    ) -> Option<FastAppend> {
+        place: &SegmentNodeAddress,
+    ) -> Option<InFlightFastAppend> {
         let core = &self.core;
         let log = self.logs.get(&group)?;
         let sender = self.senders.get_mut(&group)?.get_mut(place)?;
@@ -90,7 +90,7 @@ impl OutgoingRecords {
         };
         let lane = sender.lane.free.take()?;
         sender.lane.is_taken = true;
-        Some(FastAppend {
+        Some(InFlightFastAppend {
             lane,
             place: place.clone(),
             to: AppendRequest {
@@ -105,7 +105,7 @@ impl OutgoingRecords {
     }
 
     /// Processes the outcome of a fast-path append. True if the volume's durable LSN advances.
-    fn end_fast_append(&mut self, trip: FastAppend, outcome: FastAppendOutcome) -> bool {
+    fn end_fast_append(&mut self, trip: InFlightFastAppend, outcome: FastAppendOutcome) -> bool {
         let group = trip.to.group;
         if let Some(sender) = self.sender(group, &trip.place) {
             sender.lane.is_taken = false;
@@ -151,7 +151,7 @@ impl FastAppendOutcome {
 
 impl SharedWriterState {
     /// Sends the fast-path appends to all their nodes, then waits for the replies until `deadline`. Blocks.
-    pub(super) fn send_fast_appends(&self, mut trips: Vec<FastAppend>, deadline: Instant) {
+    pub(super) fn send_fast_appends(&self, mut trips: Vec<InFlightFastAppend>, deadline: Instant) {
         let begun = Instant::now();
         // Send to the slowest node first.
         let request: Vec<_> = trips
@@ -188,7 +188,7 @@ impl SharedWriterState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::segment_rpc::SegmentError;
+    use crate::segment_rpc::SegmentRpcError;
 
     #[test]
     fn an_answer_counts_as_far_as_every_copy_reaches() {
@@ -196,7 +196,7 @@ mod tests {
         assert_eq!(beside(Ok(Lsn(8))), FastAppendOutcome::Confirmed(Lsn(8)));
         assert_eq!(beside(Ok(Lsn(4))), FastAppendOutcome::Unconfirmed);
         assert_eq!(
-            beside(Err(SegmentError::Elsewhere)),
+            beside(Err(SegmentRpcError::Elsewhere)),
             FastAppendOutcome::Unconfirmed
         );
     }

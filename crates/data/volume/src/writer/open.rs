@@ -10,16 +10,16 @@ use quorate_base::NodeId;
 use quorate_region::transport::{RpcClient, RpcError};
 
 use crate::hedged_reads::HedgedPageReader;
-use crate::layout::{SegmentLocation, VolumeLayout};
+use crate::layout::{SegmentNodeAddress, VolumeLayout};
 use crate::protocol::{
-    GroupIndex, Lsn, RecoveryRequest, SegmentId, SegmentLogReport, SegmentRejection, VolumeEpoch,
-    VolumeId, VolumeRecovery,
+    GroupIndex, Lsn, RecoveryRequest, SealedSegmentReport, SegmentId, SegmentRejection,
+    VolumeEpoch, VolumeId, VolumeRecovery,
 };
 use crate::segment_rpc::{
     ADOPT, AdoptTruncationsRequest, AppendAck, IS_UNVERIFIED, SEAL, SealRequest, SealResponse,
-    SegmentError,
+    SegmentRpcError,
 };
-use crate::writer::volume::Volume;
+use crate::writer::volume::WritableVolume;
 
 /// Longest wait for one segment's answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
@@ -32,7 +32,7 @@ const STRAGGLER_WAIT: Duration = Duration::from_secs(3);
 
 /// The options with which a writer opens a volume.
 #[derive(Debug, Clone)]
-pub struct OpenOptions {
+pub struct VolumeOpenOptions {
     /// The node that opens the volume. Reads prefer segments near it.
     pub own: NodeId,
     /// The writer's fencing epoch, which the cluster catalog gives to no other writer.
@@ -43,7 +43,7 @@ pub struct OpenOptions {
 
 /// Why a volume cannot be opened.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum OpenError {
+pub enum VolumeOpenError {
     /// Another writer has fenced this one: a segment has already accepted this higher epoch.
     #[error("another writer has the volume at epoch {0}")]
     Fenced(VolumeEpoch),
@@ -53,8 +53,8 @@ pub enum OpenError {
 }
 
 enum RecoveryResponse {
-    Sealed(SegmentLogReport),
-    Unverified(Option<SegmentLogReport>),
+    Sealed(SealedSegmentReport),
+    Unverified(Option<SealedSegmentReport>),
     Adopted(Lsn),
     Refused(SegmentRejection),
     None(String),
@@ -62,7 +62,7 @@ enum RecoveryResponse {
 
 type SegmentRecoveryReply = (GroupIndex, u32, bool, RecoveryResponse);
 
-impl Volume {
+impl WritableVolume {
     /// Takes the volume over. It waits for as long as a write quorum of some group does not answer; `report` receives progress
     /// reports.
     ///
@@ -71,9 +71,9 @@ impl Volume {
     pub async fn open(
         caller: Arc<RpcClient>,
         layout: VolumeLayout,
-        options: &OpenOptions,
+        options: &VolumeOpenOptions,
         mut report: impl FnMut(String),
-    ) -> Result<Volume, OpenError> {
+    ) -> Result<WritableVolume, VolumeOpenError> {
         let memberships = layout.memberships();
         let mut opening = VolumeRecovery::begin(options.epoch, layout.sizes(), memberships);
         let mut under_way: BTreeSet<(GroupIndex, u32, bool)> = BTreeSet::new();
@@ -113,10 +113,10 @@ impl Volume {
                     RecoveryResponse::Unverified(sealed) => opening.unverified(group, copy, sealed),
                     RecoveryResponse::Adopted(scl) => opening.adopted(group, copy, scl),
                     RecoveryResponse::Refused(SegmentRejection::Epoch(epoch)) => {
-                        return Err(OpenError::Fenced(epoch));
+                        return Err(VolumeOpenError::Fenced(epoch));
                     }
                     RecoveryResponse::Refused(SegmentRejection::Membership(_)) => {
-                        return Err(OpenError::Changed);
+                        return Err(VolumeOpenError::Changed);
                     }
                     RecoveryResponse::Refused(e) => {
                         tracing::debug!(%group, copy, error = %e, "not opened yet")
@@ -129,7 +129,7 @@ impl Volume {
         };
         let pages = options.cache_bytes / layout.page_bytes as usize;
         let reading = HedgedPageReader::new(caller.clone(), layout, options.own.clone());
-        Ok(Volume::start(writer, caller, reading, pages))
+        Ok(WritableVolume::start(writer, caller, reading, pages))
     }
 }
 
@@ -145,12 +145,12 @@ fn segment(volume: &VolumeId, group: GroupIndex, copy: u32) -> SegmentId {
 async fn ask(
     caller: Arc<RpcClient>,
     segment: SegmentId,
-    place: SegmentLocation,
+    place: SegmentNodeAddress,
     wanted: RecoveryRequest,
 ) -> SegmentRecoveryReply {
     let group = segment.group;
     let copy = segment.copy;
-    let SegmentLocation { node, address } = &place;
+    let SegmentNodeAddress { node, address } = &place;
     match wanted {
         RecoveryRequest::Seal(epochs) => {
             let question = SealRequest { segment, epochs };
@@ -188,10 +188,10 @@ async fn ask(
 
 async fn seal(
     caller: &RpcClient,
-    place: &SegmentLocation,
+    place: &SegmentNodeAddress,
     question: &SealRequest,
 ) -> Result<RecoveryResponse, RpcError> {
-    let SegmentLocation { node, address } = place;
+    let SegmentNodeAddress { node, address } = place;
     let (sealed, is_unverified) = tokio::join!(
         caller.call(node, *address, SEAL, question, CALL_TIMEOUT),
         caller.call(
@@ -207,7 +207,7 @@ async fn seal(
             Ok(false) | Err(RpcError::Refused { .. }) => RecoveryResponse::Sealed(sealed),
             Ok(true) | Err(_) => RecoveryResponse::Unverified(Some(sealed)),
         },
-        SealResponse::Err(SegmentError::Refused(refusal)) => RecoveryResponse::Refused(refusal),
+        SealResponse::Err(SegmentRpcError::Refused(refusal)) => RecoveryResponse::Refused(refusal),
         SealResponse::Err(error) => {
             tracing::debug!(segment = %question.segment, %error, "a segment cannot be sealed");
             RecoveryResponse::Unverified(None)
@@ -215,9 +215,9 @@ async fn seal(
     })
 }
 
-fn refusal(e: SegmentError) -> RecoveryResponse {
+fn refusal(e: SegmentRpcError) -> RecoveryResponse {
     match e {
-        SegmentError::Refused(refusal) => RecoveryResponse::Refused(refusal),
+        SegmentRpcError::Refused(refusal) => RecoveryResponse::Refused(refusal),
         other => RecoveryResponse::None(other.to_string()),
     }
 }

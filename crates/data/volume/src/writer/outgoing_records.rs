@@ -14,15 +14,15 @@ use bytes::{Bytes, BytesMut};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
-use crate::layout::{SegmentLocation, VolumeLayout};
+use crate::layout::{SegmentNodeAddress, VolumeLayout};
 use crate::page_cache::PageCache;
-use crate::pages::{ConsistencyPointFlag, PageIoError, PageWrite, PageWriteContent};
+use crate::page_device::{ConsistencyPointFlag, PageIoError, PageWrite, PageWriteContent};
 use crate::protocol::{
     GroupIndex, Lsn, PageChange, PageId, RedoRecord, VolumeId, WriterStateMachine,
 };
-use crate::writer::delta;
-use crate::writer::fast_path::{FastAppend, FastPathConnection};
-use crate::writer::group_log::GroupLog;
+use crate::writer::fast_path::{FastPathConnection, InFlightFastAppend};
+use crate::writer::page_delta;
+use crate::writer::resend_buffer::GroupResendBuffer;
 
 /// Once this many record bytes are pending, they are sent to all nodes without waiting for a sync.
 const FLUSH_BYTES: usize = 256 << 10;
@@ -34,12 +34,12 @@ const WAITING_BYTES_MAX: usize = 256 << 20;
 const UNRECORDED: Lsn = Lsn(u64::MAX);
 
 /// The mutable state of a volume's writer: its buffered log records, and the tasks that send them to segments.
-pub(super) struct OutgoingRecords {
+pub(super) struct WriterSendState {
     pub(super) volume: VolumeId,
     pub(super) core: WriterStateMachine,
     /// The buffered log records of each protection group. Only groups in which some copy lacks records have an entry.
-    pub(super) logs: BTreeMap<GroupIndex, GroupLog>,
-    pub(super) senders: BTreeMap<GroupIndex, BTreeMap<SegmentLocation, RecordSenderHandle>>,
+    pub(super) logs: BTreeMap<GroupIndex, GroupResendBuffer>,
+    pub(super) senders: BTreeMap<GroupIndex, BTreeMap<SegmentNodeAddress, RecordSenderHandle>>,
     pub(super) cache: PageCache,
     /// The error that made the volume permanently unwritable, if any.
     pub(super) ended: Option<PageIoError>,
@@ -81,13 +81,13 @@ impl RecordSenderHandle {
     }
 }
 
-impl OutgoingRecords {
+impl WriterSendState {
     pub(super) fn new(
         core: WriterStateMachine,
         layout: &VolumeLayout,
         cached_pages_max: usize,
-    ) -> OutgoingRecords {
-        OutgoingRecords {
+    ) -> WriterSendState {
+        WriterSendState {
             volume: layout.volume.clone(),
             core,
             logs: BTreeMap::new(),
@@ -105,7 +105,7 @@ impl OutgoingRecords {
     }
 
     pub(super) fn has_space_for(&self, writes: usize) -> bool {
-        let waiting_bytes: usize = self.logs.values().map(GroupLog::bytes).sum();
+        let waiting_bytes: usize = self.logs.values().map(GroupResendBuffer::bytes).sum();
         // Reserve two more LSNs, for the records that may mark a consistency point before and after the writes.
         self.core.space() >= self.deferred.len() + writes + 2 && waiting_bytes < WAITING_BYTES_MAX
     }
@@ -172,8 +172,8 @@ impl OutgoingRecords {
                 .get(page)
                 .expect("a deferred page stays in the cache");
             let change = match before {
-                Some(before) => delta::between(&before, &after).unwrap_or(PageChange::Mark),
-                None => delta::image(&after),
+                Some(before) => page_delta::between(&before, &after).unwrap_or(PageChange::Mark),
+                None => page_delta::image(&after),
             };
             let lsn = self.append(page, change, is_point && self.deferred.is_empty());
             self.cache.written(page, after, lsn);
@@ -226,7 +226,7 @@ impl OutgoingRecords {
 
     /// Sends all pending log records to a write quorum of each protection group. Returns the appends that the calling thread must
     /// send itself, and the expected latency.
-    pub(super) fn flush_to_quorums(&mut self) -> (Vec<FastAppend>, Duration) {
+    pub(super) fn flush_to_quorums(&mut self) -> (Vec<InFlightFastAppend>, Duration) {
         self.record_deferred();
         let mut trips = Vec::new();
         let mut usual = Duration::ZERO;
@@ -241,7 +241,7 @@ impl OutgoingRecords {
     }
 
     /// The nodes that make the quickest write quorum of each group with records to send, and their latencies.
-    fn quickest_quorums(&self) -> Vec<(GroupIndex, SegmentLocation, Duration)> {
+    fn quickest_quorums(&self) -> Vec<(GroupIndex, SegmentNodeAddress, Duration)> {
         let core = &self.core;
         let mut quickest = Vec::new();
         for group in self.logs.keys() {
@@ -266,8 +266,8 @@ impl OutgoingRecords {
         quickest
     }
 
-    fn wake_sender(&mut self, group: GroupIndex, place: &SegmentLocation) {
-        if let Some(last) = self.logs.get(&group).map(GroupLog::last)
+    fn wake_sender(&mut self, group: GroupIndex, place: &SegmentNodeAddress) {
+        if let Some(last) = self.logs.get(&group).map(GroupResendBuffer::last)
             && let Some(sender) = self.sender(group, place)
         {
             sender.send_up_to(last);
@@ -277,7 +277,7 @@ impl OutgoingRecords {
     pub(super) fn sender(
         &mut self,
         group: GroupIndex,
-        place: &SegmentLocation,
+        place: &SegmentNodeAddress,
     ) -> Option<&mut RecordSenderHandle> {
         self.senders.get_mut(&group)?.get_mut(place)
     }
@@ -285,7 +285,7 @@ impl OutgoingRecords {
     pub(super) fn note_latency(
         &mut self,
         group: GroupIndex,
-        place: &SegmentLocation,
+        place: &SegmentNodeAddress,
         took: Duration,
     ) {
         if let Some(sender) = self.sender(group, place) {

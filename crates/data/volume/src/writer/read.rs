@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::hedged_reads::{PAGES_MAX, ReadPoint};
+use crate::hedged_reads::{PAGES_MAX, PageReadLsns};
 use crate::page_cache::PageCache;
-use crate::pages::PageIoError;
+use crate::page_device::PageIoError;
 use crate::protocol::{GroupIndex, PageId};
-use crate::writer::volume::Volume;
+use crate::writer::volume::WritableVolume;
 
-impl Volume {
+impl WritableVolume {
     /// Reads the latest content of pages, including writes that are not yet durable.
     pub(super) fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PageIoError> {
         let sizes = self.shared.reading.sizes();
@@ -59,7 +59,7 @@ impl Volume {
         let point = || {
             let inner = self.shared.lock();
             let complete = inner.core.complete(group);
-            Ok(ReadPoint {
+            Ok(PageReadLsns {
                 at: complete.vdl,
                 need: complete.tail,
             })

@@ -13,13 +13,13 @@ use tokio::time::MissedTickBehavior;
 
 use quorate_region::transport::RpcError;
 
-use crate::layout::SegmentLocation;
-use crate::pages::PageIoError;
+use crate::layout::SegmentNodeAddress;
+use crate::page_device::PageIoError;
 use crate::protocol::{
-    AdoptTruncations, AppendMessage, GroupIndex, Lsn, SegmentId, SegmentRejection, VolumeId,
+    AdoptTruncationsMessage, AppendMessage, GroupIndex, Lsn, SegmentId, SegmentRejection, VolumeId,
 };
 use crate::segment_rpc::{
-    ADOPT, APPEND, AdoptTruncationsRequest, AppendAck, AppendRequest, SegmentError,
+    ADOPT, APPEND, AdoptTruncationsRequest, AppendAck, AppendRequest, SegmentRpcError,
 };
 use crate::writer::fast_path::FastPathConnection;
 use crate::writer::outgoing_records::RecordSenderHandle;
@@ -48,7 +48,7 @@ struct RecordSenderTask {
     shared: Arc<SharedWriterState>,
     volume: VolumeId,
     group: GroupIndex,
-    place: SegmentLocation,
+    place: SegmentNodeAddress,
     copies: Vec<u32>,
     wakeup: Arc<Notify>,
     /// The durable LSN (VDL) announced in the last RPC, and its time. None after a failure.
@@ -260,10 +260,10 @@ impl RecordSenderTask {
                 // Replies can arrive out of order. A copy has lost records only if it reports an LSN below the one known before the
                 // RPC was sent.
                 Ok(scl) => self.reached(*copy, scl, alone && scl < before),
-                Err(SegmentError::Refused(SegmentRejection::Epoch(_))) => {
+                Err(SegmentRpcError::Refused(SegmentRejection::Epoch(_))) => {
                     self.shared.end(PageIoError::Fenced);
                 }
-                Err(SegmentError::Refused(SegmentRejection::NotAdopted)) => {
+                Err(SegmentRpcError::Refused(SegmentRejection::NotAdopted)) => {
                     is_intact = false;
                     self.have_adopted(*copy).await;
                 }
@@ -293,7 +293,7 @@ impl RecordSenderTask {
             let Some(epochs) = inner.core.epochs(self.group) else {
                 return;
             };
-            AdoptTruncations {
+            AdoptTruncationsMessage {
                 epochs,
                 history: inner.core.history().clone(),
                 tail: inner.core.complete(self.group).tail,
@@ -305,14 +305,14 @@ impl RecordSenderTask {
             copy,
         };
         let question = AdoptTruncationsRequest { segment, adopt };
-        let SegmentLocation { node, address } = &self.place;
+        let SegmentNodeAddress { node, address } = &self.place;
         let call = self
             .shared
             .caller
             .call(node, *address, ADOPT, &question, CALL_TIMEOUT);
         match call.await {
             Ok(AppendAck::Ok(scl)) => self.reached(copy, scl, false),
-            Ok(AppendAck::Err(SegmentError::Refused(SegmentRejection::Epoch(_)))) => {
+            Ok(AppendAck::Err(SegmentRpcError::Refused(SegmentRejection::Epoch(_)))) => {
                 self.shared.end(PageIoError::Fenced);
             }
             Ok(AppendAck::Err(e)) => tracing::debug!(copy, error = %e, "a history was not adopted"),

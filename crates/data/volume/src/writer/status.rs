@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::NodeId;
 
 use crate::protocol::{GroupIndex, Lsn, MembershipEpoch, VolumeEpoch};
-use crate::writer::volume::Volume;
+use crate::writer::volume::WritableVolume;
 
 /// An open volume as its writer sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,12 +27,12 @@ pub struct VolumeStatus {
     /// Protection groups that the volume needs.
     pub wanted_groups: u32,
     /// The protection groups.
-    pub groups: Vec<GroupStatus>,
+    pub groups: Vec<WriterGroupStatus>,
 }
 
 /// A protection group as the writer sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GroupStatus {
+pub struct WriterGroupStatus {
     /// The group's index.
     pub group: GroupIndex,
     /// The version of the protection group's set of copies by which the writer counts quorums.
@@ -56,7 +56,7 @@ pub struct SegmentCopyStatus {
     pub scl: Lsn,
 }
 
-impl Volume {
+impl WritableVolume {
     /// The volume's current status.
     #[must_use]
     pub fn status(&self) -> VolumeStatus {
@@ -70,7 +70,7 @@ impl Volume {
                 .get(&index)
                 .into_iter()
                 .flat_map(|g| &g.places);
-            GroupStatus {
+            WriterGroupStatus {
                 group: index,
                 membership: core.membership(index).map(|m| m.epoch).unwrap_or_default(),
                 filled: core.is_filled(index),

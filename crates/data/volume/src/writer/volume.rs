@@ -22,10 +22,12 @@ use quorate_region::transport::RpcClient;
 
 use crate::hedged_reads::HedgedPageReader;
 use crate::layout::VolumeLayout;
-use crate::pages::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
+use crate::page_device::{
+    ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent,
+};
 use crate::protocol::{GroupIndex, GroupMembership, Lsn, PageId, WriterStateMachine};
 use crate::read_ahead::ReadAhead;
-use crate::writer::outgoing_records::OutgoingRecords;
+use crate::writer::outgoing_records::WriterSendState;
 use crate::writer::send;
 
 /// Maximum delay before pending log records are sent to all nodes.
@@ -43,7 +45,7 @@ const GROW_AT_PERCENT: u64 = 75;
 
 /// The state that a writer's volume handle shares with its background tasks.
 pub(super) struct SharedWriterState {
-    inner: Mutex<OutgoingRecords>,
+    inner: Mutex<WriterSendState>,
     /// Notified when the durable LSN advances, buffer space is freed, protection groups are added, or the volume fails.
     changed: Condvar,
     pub(super) caller: Arc<RpcClient>,
@@ -57,14 +59,14 @@ pub(super) struct SharedWriterState {
 }
 
 /// A volume, open for writing. Dropping it ends all sending: what was not synced may be lost.
-pub struct Volume {
+pub struct WritableVolume {
     pub(super) shared: Arc<SharedWriterState>,
     runtime: Handle,
     flusher: AbortHandle,
 }
 
 impl SharedWriterState {
-    pub(super) fn lock(&self) -> MutexGuard<'_, OutgoingRecords> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, WriterSendState> {
         self.inner.lock().expect("no holder panics")
     }
 
@@ -86,16 +88,16 @@ impl SharedWriterState {
     }
 }
 
-impl Volume {
+impl WritableVolume {
     pub(super) fn start(
         core: WriterStateMachine,
         caller: Arc<RpcClient>,
         reading: HedgedPageReader,
         cached_pages_max: usize,
-    ) -> Volume {
+    ) -> WritableVolume {
         let layout = reading.layout();
         let groups = layout.groups.len();
-        let inner = OutgoingRecords::new(core, &layout, cached_pages_max);
+        let inner = WriterSendState::new(core, &layout, cached_pages_max);
         let shared = Arc::new(SharedWriterState {
             inner: Mutex::new(inner),
             changed: Condvar::new(),
@@ -114,7 +116,7 @@ impl Volume {
                 flushed.lock().flush_between_syncs(FLUSH_EVERY / 5);
             }
         });
-        Volume {
+        WritableVolume {
             shared,
             runtime: Handle::current(),
             flusher: flusher.abort_handle(),
@@ -160,9 +162,9 @@ impl Volume {
     /// Waits until there is buffer space for these writes, and the protection groups of all their pages exist.
     fn wait_for_space<'a>(
         &'a self,
-        mut inner: MutexGuard<'a, OutgoingRecords>,
+        mut inner: MutexGuard<'a, WriterSendState>,
         writes: &[PageWrite],
-    ) -> Result<MutexGuard<'a, OutgoingRecords>, PageIoError> {
+    ) -> Result<MutexGuard<'a, WriterSendState>, PageIoError> {
         let begun = Instant::now();
         loop {
             if let Some(why) = &inner.ended {
@@ -228,7 +230,7 @@ impl Volume {
     }
 }
 
-impl PageDevice for Volume {
+impl PageDevice for WritableVolume {
     fn page_bytes(&self) -> usize {
         self.shared.reading.page_bytes()
     }
@@ -284,7 +286,7 @@ impl PageDevice for Volume {
             inner = self.shared.lock();
             let late = deadline.saturating_duration_since(Instant::now());
             let waits =
-                |inner: &mut OutgoingRecords| inner.core.vdl() < lsn && inner.ended.is_none();
+                |inner: &mut WriterSendState| inner.core.vdl() < lsn && inner.ended.is_none();
             inner = self
                 .shared
                 .changed
@@ -331,13 +333,13 @@ fn warn_of_missing_copies(core: &WriterStateMachine, lsn: Lsn) {
 /// Largest volume, as Aurora's: 128 TiB.
 pub(crate) const VOLUME_BYTES_MAX: u64 = 128 << 40;
 
-impl Volume {
+impl WritableVolume {
     pub(super) fn block_on<F: Future>(&self, future: F) -> F::Output {
         self.runtime.block_on(future)
     }
 }
 
-impl Drop for Volume {
+impl Drop for WritableVolume {
     fn drop(&mut self) {
         self.flusher.abort();
         for sender in self

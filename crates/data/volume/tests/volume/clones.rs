@@ -5,13 +5,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_volume::protocol::PageId;
-use quorate_volume::{ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, Volume};
+use quorate_volume::{
+    ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, WritableVolume,
+};
 
 use crate::support::{TestRegion, blocking};
 
 const PAGES: u64 = 40;
 
-async fn put(volume: &Arc<Volume>, pages: impl Iterator<Item = u64>, text: &'static str) {
+async fn put(volume: &Arc<WritableVolume>, pages: impl Iterator<Item = u64>, text: &'static str) {
     let units = pages.map(|page| {
         let content = PageWriteContent::Bytes {
             offset: 8,
@@ -48,7 +50,11 @@ async fn texts(pages: Arc<impl PageDevice + 'static>) -> BTreeMap<u64, String> {
 
 /// A region with a volume whose pages all say "old" and are coalesced, and a view of that state. Every second page then gets
 /// "log", which stays uncoalesced.
-async fn written() -> (TestRegion, Arc<Volume>, Arc<quorate_volume::VolumeView>) {
+async fn written() -> (
+    TestRegion,
+    Arc<WritableVolume>,
+    Arc<quorate_volume::VolumeReadView>,
+) {
     let region = TestRegion::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());
     put(&volume, 0..PAGES, "old").await;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError, Volume};
+use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError, WritableVolume};
 
 use crate::support::{TestRegion, blocking, bytes, put, starts_with};
 
@@ -22,7 +22,7 @@ fn writes_on_lanes() -> u64 {
         .sum()
 }
 
-async fn open_with_lanes(region: &TestRegion) -> Volume {
+async fn open_with_lanes(region: &TestRegion) -> WritableVolume {
     let volume = region.open(1).await.unwrap();
     blocking(move || {
         let begun = Instant::now();

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use quorate_volume::image::{ImageFileReader, ImageFileWriter, PageSink, PageSource};
+use quorate_volume::image::{
+    PageImageFileReader, PageImageFileWriter, SnapshotPageReader, VolumePageImporter,
+};
 use quorate_volume::protocol::PageId;
 use quorate_volume::{
-    ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, Volume, VolumeView,
+    ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, VolumeReadView, WritableVolume,
 };
 
 use crate::support::{TestRegion, blocking, bytes, put};
@@ -16,7 +18,7 @@ use crate::support::{TestRegion, blocking, bytes, put};
 const PAGES: u64 = 700;
 
 /// Writes one generation of test data: stamps pages with the number `round`, discards some pages, and rewrites others.
-fn write_round(volume: &Volume, round: u64) {
+fn write_round(volume: &WritableVolume, round: u64) {
     for page in (0..PAGES).step_by(7) {
         let mut unit = vec![bytes(page, 64, &round.to_le_bytes())];
         unit.push(bytes(page + 1, 0, format!("{round} {page}").as_bytes()));
@@ -42,10 +44,10 @@ fn all_of(pages: &impl PageDevice) -> BTreeMap<u64, Bytes> {
         .collect()
 }
 
-fn to_part(view: &Arc<VolumeView>) -> Vec<u8> {
+fn to_part(view: &Arc<VolumeReadView>) -> Vec<u8> {
     let page_bytes = u32::try_from(view.page_bytes()).unwrap();
-    let mut part = ImageFileWriter::new(Vec::new(), page_bytes).unwrap();
-    let mut source = PageSource::new(view.clone()).unwrap();
+    let mut part = PageImageFileWriter::new(Vec::new(), page_bytes).unwrap();
+    let mut source = SnapshotPageReader::new(view.clone()).unwrap();
     while let Some(pages) = source.next_pages().unwrap() {
         for (page, bytes) in pages {
             part.put(page, &bytes).unwrap();
@@ -55,9 +57,9 @@ fn to_part(view: &Arc<VolumeView>) -> Vec<u8> {
     part.finish().unwrap()
 }
 
-fn from_part(part: &[u8], volume: &Arc<Volume>, present: &VolumeView) {
-    let mut sink = PageSink::new(volume.clone(), present).unwrap();
-    let mut reader = ImageFileReader::new(part).unwrap();
+fn from_part(part: &[u8], volume: &Arc<WritableVolume>, present: &VolumeReadView) {
+    let mut sink = VolumePageImporter::new(volume.clone(), present).unwrap();
+    let mut reader = PageImageFileReader::new(part).unwrap();
     while let Some((page, bytes)) = reader.next_page().unwrap() {
         sink.put(page, bytes).unwrap();
     }
@@ -161,7 +163,7 @@ async fn pages_of_several_groups_are_listed_with_a_zone_gone() {
     region.kill('c');
     let view = Arc::new(region.view_of(&region.layout, 1).await.unwrap());
     blocking(move || {
-        let mut source = PageSource::new(view).unwrap();
+        let mut source = SnapshotPageReader::new(view).unwrap();
         let pages = source.next_pages().unwrap().unwrap();
         let found: Vec<u64> = pages.iter().map(|(page, _)| page.0).collect();
         assert_eq!(found, [9, beyond]);
@@ -199,8 +201,8 @@ async fn a_copy_and_the_changes_after_it_give_the_later_view() {
         );
         (copy, last) = blocking(move || {
             let mut source = match last {
-                Some((since, listed)) => PageSource::changed(view.clone(), since, &listed),
-                None => PageSource::new(view.clone()),
+                Some((since, listed)) => SnapshotPageReader::changed(view.clone(), since, &listed),
+                None => SnapshotPageReader::new(view.clone()),
             }
             .unwrap();
             while let Some(pages) = source.next_pages().unwrap() {

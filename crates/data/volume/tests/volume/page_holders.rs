@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_volume::Volume;
+use quorate_volume::WritableVolume;
 
 use crate::support::{TestRegion, blocking, put, starts_with};
 
@@ -10,7 +10,7 @@ const PAGES: u64 = 40;
 const TEXT: &[u8] = b"the text of a page";
 
 /// Creates a test volume whose log records are all coalesced into pages, and removed from the segments' logs.
-async fn in_pages() -> (TestRegion, Arc<Volume>) {
+async fn in_pages() -> (TestRegion, Arc<WritableVolume>) {
     let mut region = TestRegion::start().await;
     region.keep_little_log();
     region.restart().await;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_volume::protocol::{EVEN_GROUPS, GroupIndex, PageId, VolumeEpoch};
-use quorate_volume::{ConsistencyPointFlag, OpenError, PageDevice, PageIoError};
+use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError, VolumeOpenError};
 
 use crate::support::{TestRegion, blocking, bytes, put, starts_with};
 
@@ -47,7 +47,7 @@ async fn an_old_writer_is_refused_by_the_segments() {
     })
     .await;
     let stale = region.open(1).await.err();
-    assert_eq!(stale, Some(OpenError::Fenced(VolumeEpoch(2))));
+    assert_eq!(stale, Some(VolumeOpenError::Fenced(VolumeEpoch(2))));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::UnixMillis;
-use quorate_volume::image::PageSink;
+use quorate_volume::image::VolumePageImporter;
 use quorate_volume::protocol::{Lsn, PageId};
-use quorate_volume::redo::{DurableLogExtent, RedoEntry, RedoReadError, RedoSource};
-use quorate_volume::{ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, Volume};
+use quorate_volume::redo::{DurableLogExtent, RedoFileEntry, RedoSource, RedoSourceError};
+use quorate_volume::{
+    ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, WritableVolume,
+};
 
 use crate::support::{TestRegion, blocking};
 
@@ -24,7 +26,7 @@ fn at(page: u64, offset: usize, data: &[u8]) -> PageWrite {
     }
 }
 
-fn put(volume: &Volume, unit: Vec<PageWrite>) -> Lsn {
+fn put(volume: &WritableVolume, unit: Vec<PageWrite>) -> Lsn {
     let lsn = volume
         .write(unit, ConsistencyPointFlag::Consistent)
         .unwrap();
@@ -47,7 +49,7 @@ async fn complete(redo: &RedoSource, lsn: Lsn) -> DurableLogExtent {
     tokio::time::timeout(DEADLINE, known).await.unwrap()
 }
 
-async fn read(redo: &RedoSource, after: Lsn, to: Lsn) -> Vec<RedoEntry> {
+async fn read(redo: &RedoSource, after: Lsn, to: Lsn) -> Vec<RedoFileEntry> {
     let complete = complete(redo, to).await;
     let mut reading = redo.read(&complete, after, UnixMillis::now()).await;
     let mut all = Vec::new();
@@ -72,7 +74,9 @@ async fn the_last_write_keeps_its_time_when_it_is_read_later() {
     let later = UnixMillis(known.0 + 1_000);
     let mut reading = redo.read(&complete, Lsn(0), later).await;
     let last = reading.next_entries().await.unwrap().pop();
-    assert!(matches!(last, Some(RedoEntry::TimeMark(end)) if end.lsn == lsn && end.at <= known));
+    assert!(
+        matches!(last, Some(RedoFileEntry::TimeMark(end)) if end.lsn == lsn && end.at <= known)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,7 +116,7 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
     })
     .await;
     let entries = read(&region.redo(5), Lsn(0), last.0).await;
-    let Some(RedoEntry::TimeMark(end)) = entries.last() else {
+    let Some(RedoFileEntry::TimeMark(end)) = entries.last() else {
         panic!("a moment is the end of what was read");
     };
     assert_eq!(end.lsn, last.0);
@@ -122,9 +126,9 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
     let present = region.view_of(&other, 8).await.unwrap();
     let sunk = filled.clone();
     blocking(move || {
-        let mut sink = PageSink::new(sunk, &present).unwrap();
+        let mut sink = VolumePageImporter::new(sunk, &present).unwrap();
         for entry in entries {
-            if let RedoEntry::Record(record) = entry {
+            if let RedoFileEntry::Record(record) = entry {
                 sink.apply(record).unwrap();
             }
         }
@@ -157,8 +161,10 @@ async fn reading_goes_on_where_it_ended_with_a_zone_gone() {
         (volume, middle)
     })
     .await;
-    let count = |entries: &[RedoEntry]| {
-        let records = entries.iter().filter(|e| matches!(e, RedoEntry::Record(_)));
+    let count = |entries: &[RedoFileEntry]| {
+        let records = entries
+            .iter()
+            .filter(|e| matches!(e, RedoFileEntry::Record(_)));
         records.count()
     };
     let redo = region.redo(5);
@@ -182,7 +188,7 @@ async fn log_that_is_in_pages_alone_is_gone_and_what_is_held_is_not() {
         region.revive(zone).await;
     }
     let volume = region.open(1).await.unwrap();
-    let fill = |volume: Volume, letter: u8| {
+    let fill = |volume: WritableVolume, letter: u8| {
         blocking(move || {
             let mut last = Lsn(0);
             for page in 0..100 {
@@ -208,6 +214,6 @@ async fn log_that_is_in_pages_alone_is_gone_and_what_is_held_is_not() {
     let complete = complete(&redo, last).await;
     let mut reading = redo.read(&complete, middle, UnixMillis::now()).await;
     let refused = reading.next_entries().await.unwrap_err();
-    assert!(matches!(refused, RedoReadError::Gone(_)), "{refused}");
+    assert!(matches!(refused, RedoSourceError::Gone(_)), "{refused}");
     drop(volume);
 }

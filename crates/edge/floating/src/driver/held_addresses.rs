@@ -9,16 +9,16 @@ use socket2::{Domain, Socket, Type};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use quorate_control::{CatalogTableCache, StoredRecord, Txn};
+use quorate_control::{DecodedTableCache, StoredRecord, Txn};
 use quorate_network::{AddressReport, FloatingAddress};
 use quorate_steering::{all_connections, cut};
 
-use super::AddressDriverConfig;
-use crate::device::AddressDevice;
+use super::FloatingDriverConfig;
+use crate::device::FloatingAddressTunDevice;
 use crate::frames::{self, ReceivedFrame};
-use crate::links::{EthernetLink, HostLinks};
+use crate::links::{EthernetInterface, HostLinks};
 use crate::sockets::NeighbourSockets;
-use crate::tenure::{AddressTenure, TenureConditions, TenureEffect};
+use crate::tenure::{AddressTenure, AddressTenureAction, TenureConditions};
 use crate::tickle_acks::{TickleAckSender, tickle_own_clients};
 
 /// The interval at which an address without a lease is prolonged.
@@ -42,11 +42,11 @@ struct HeldAddress {
 }
 
 pub(super) struct HeldAddresses<'a> {
-    config: &'a AddressDriverConfig,
+    config: &'a FloatingDriverConfig,
     tickler: &'a TickleAckSender,
-    device: AddressDevice,
+    device: FloatingAddressTunDevice,
     neighbours: &'a NeighbourSockets,
-    records: CatalogTableCache<FloatingAddress>,
+    records: DecodedTableCache<FloatingAddress>,
     own: BTreeMap<IpAddr, HeldAddress>,
     /// The lease's end at the last pass, if it was still to come.
     until: Option<Instant>,
@@ -54,9 +54,9 @@ pub(super) struct HeldAddresses<'a> {
 
 impl<'a> HeldAddresses<'a> {
     pub(super) fn new(
-        config: &'a AddressDriverConfig,
+        config: &'a FloatingDriverConfig,
         tickler: &'a TickleAckSender,
-        device: AddressDevice,
+        device: FloatingAddressTunDevice,
         neighbours: &'a NeighbourSockets,
     ) -> HeldAddresses<'a> {
         HeldAddresses {
@@ -64,7 +64,7 @@ impl<'a> HeldAddresses<'a> {
             tickler,
             device,
             neighbours,
-            records: CatalogTableCache::default(),
+            records: DecodedTableCache::default(),
             own: BTreeMap::new(),
             until: None,
         }
@@ -178,7 +178,7 @@ impl<'a> HeldAddresses<'a> {
         address: IpAddr,
         holding: &mut HeldAddress,
         stored: &StoredRecord<FloatingAddress>,
-        link: Option<&EthernetLink>,
+        link: Option<&EthernetInterface>,
         until: Option<Instant>,
     ) -> io::Result<()> {
         let now = Instant::now();
@@ -190,14 +190,14 @@ impl<'a> HeldAddresses<'a> {
             is_releasing: stored.record.successor.is_some(),
         };
         let effect = holding.tenure.step(now, conditions);
-        if effect == Some(TenureEffect::Take) {
+        if effect == Some(AddressTenureAction::Take) {
             (holding.prolonged, holding.tickling) = (None, JoinSet::new());
         }
         if holding.tenure.is_holding() {
             self.prolong(address, holding, until.filter(|_| !conditions.is_pinned))?;
         }
         match (effect, link) {
-            (Some(TenureEffect::Remove), _) => {
+            (Some(AddressTenureAction::Remove), _) => {
                 self.device.remove(address)?;
                 self.tickler.end(address);
                 if !conditions.is_releasing {
@@ -205,17 +205,17 @@ impl<'a> HeldAddresses<'a> {
                 }
                 tracing::info!(%address, ?conditions, "this node no longer answers at a floating address");
             }
-            (Some(TenureEffect::Probe), Some(link)) => {
+            (Some(AddressTenureAction::Probe), Some(link)) => {
                 self.send(link, &frames::probe(link.mac, address))
             }
-            (Some(TenureEffect::Announce), Some(link)) => {
+            (Some(AddressTenureAction::Announce), Some(link)) => {
                 self.send(link, &frames::announcement(link.mac, address))
             }
-            (Some(TenureEffect::Check), Some(link)) => {
+            (Some(AddressTenureAction::Check), Some(link)) => {
                 self.send(link, &frames::probe(link.mac, address));
                 self.send(link, &frames::announcement(link.mac, address));
             }
-            (Some(TenureEffect::Take), Some(link)) => {
+            (Some(AddressTenureAction::Take), Some(link)) => {
                 holding.membership = join_group(address, link)?;
                 self.send(link, &frames::announcement(link.mac, address));
                 self.tickler.begin(address, holding.number);
@@ -323,14 +323,14 @@ impl<'a> HeldAddresses<'a> {
     }
 
     /// Sends a frame. One that is lost is repeated, and a link that has gone down is noticed by the next survey.
-    fn send(&self, link: &EthernetLink, frame: &[u8]) {
+    fn send(&self, link: &EthernetInterface, frame: &[u8]) {
         if let Err(error) = self.neighbours.send(link, frame) {
             tracing::debug!(link = link.name, %error, "a frame was not sent");
         }
     }
 }
 
-fn join_group(address: IpAddr, link: &EthernetLink) -> io::Result<Option<Socket>> {
+fn join_group(address: IpAddr, link: &EthernetInterface) -> io::Result<Option<Socket>> {
     let IpAddr::V6(address) = address else {
         return Ok(None);
     };

@@ -8,7 +8,7 @@ use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
 use quorate_control::NAME_DOMAINS;
 
 use super::name_table::DnsNameTable;
-use crate::relay::{DnsZones, name_server};
+use crate::relay::{DnsZonesSnapshot, name_server};
 
 /// The DNS TTL of an address, in seconds.
 const TTL_S: u32 = 5;
@@ -97,7 +97,7 @@ struct DnsZone {
 }
 
 impl DnsZone {
-    fn of(name: &str, domain: &str, zones: &DnsZones) -> DnsZone {
+    fn of(name: &str, domain: &str, zones: &DnsZonesSnapshot) -> DnsZone {
         let regional = zones.name_servers.iter().map(|(region, servers)| DnsZone {
             name: format!("{region}.{domain}"),
             servers: servers.iter().map(|it| name_server(region, *it)).collect(),

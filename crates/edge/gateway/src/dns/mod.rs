@@ -18,7 +18,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
-use self::resolver_check::ResolverCheck;
+use self::resolver_check::HostResolverMonitor;
 use crate::relay::Relay;
 
 pub use hosts_file::remove_hosts;
@@ -55,7 +55,7 @@ pub async fn start(
         serve::start(names.clone(), *at, stop).await?;
     }
     let listens = serve::start(names.clone(), names.config.listen, stop).await;
-    let mut check = ResolverCheck::new(names, note);
+    let mut check = HostResolverMonitor::new(names, note);
     // Test DNS resolution before the first request, so that the API keeps reporting DNS names across a restart. A slow resolver
     // is not waited for.
     let first = tokio::time::timeout(FIRST_POLL, check.poll()).await;

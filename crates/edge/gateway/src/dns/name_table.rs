@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use rand::RngExt;
 use tokio_util::sync::CancellationToken;
 
-use crate::front_door::BackendSwitch;
-use crate::relay::{DnsTarget, DnsZones, Relay};
+use crate::front_door::ApiBackendSwitch;
+use crate::relay::{DnsRecordTarget, DnsZonesSnapshot, Relay};
 
 /// Settings of the DNS server for endpoints.
 #[derive(Clone)]
@@ -17,7 +17,7 @@ pub struct DnsConfig {
     /// Where the server listens, by UDP and TCP.
     pub listen: SocketAddr,
     /// Where the server also listens for the resolvers that the zones are delegated by, and the gateway's state of health.
-    pub delegated: Option<(SocketAddr, Arc<BackendSwitch>)>,
+    pub delegated: Option<(SocketAddr, Arc<ApiBackendSwitch>)>,
     /// How stale DNS answers are, to test an application against a lagging resolver.
     pub stale_ms: u64,
     /// The percentage of queries that fail, to test an application against a flapping resolver.
@@ -31,7 +31,7 @@ pub(super) struct DnsNameTable {
     /// A DNS name that only this gateway serves. Resolving it proves that the host's resolver reaches us.
     pub(super) probe: String,
     /// Recent versions of the name table, oldest first. Deliberately stale answers are served from the first.
-    seen: Mutex<VecDeque<(Instant, Arc<DnsZones>)>>,
+    seen: Mutex<VecDeque<(Instant, Arc<DnsZonesSnapshot>)>>,
 }
 
 impl DnsNameTable {
@@ -51,8 +51,8 @@ impl DnsNameTable {
     }
 
     /// Resolves a lower-case DNS name to the address that is currently served for it.
-    pub(super) fn find(&self, zones: &DnsZones, name: &str) -> Option<DnsTarget> {
-        let probe = (name == self.probe).then(|| DnsTarget {
+    pub(super) fn find(&self, zones: &DnsZonesSnapshot, name: &str) -> Option<DnsRecordTarget> {
+        let probe = (name == self.probe).then(|| DnsRecordTarget {
             address: self.config.listen.ip(),
             may_change: false,
             is_certain: true,
@@ -67,7 +67,7 @@ impl DnsNameTable {
     }
 
     /// The DNS names and addresses currently served. They lag by the configured staleness.
-    pub(super) fn served(&self) -> Arc<DnsZones> {
+    pub(super) fn served(&self) -> Arc<DnsZonesSnapshot> {
         let seen = self.seen.lock().expect("no holder panics");
         let newest = seen.iter().rev().find(|(since, _)| self.is_served(*since));
         newest.map(|(_, names)| names.clone()).unwrap_or_default()

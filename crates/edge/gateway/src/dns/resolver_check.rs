@@ -21,7 +21,7 @@ const POLLS_BETWEEN: u32 = 30;
 const MISSES_MAX: u32 = 3;
 
 /// The task that maintains Quorate's entries in the hosts file, and makes the API report DNS names while this host resolves them.
-pub(super) struct ResolverCheck {
+pub(super) struct HostResolverMonitor {
     names: Arc<DnsNameTable>,
     note: PathBuf,
     /// Consecutive failed lookups.
@@ -33,9 +33,9 @@ pub(super) struct ResolverCheck {
     trouble: Option<String>,
 }
 
-impl ResolverCheck {
-    pub(super) fn new(names: Arc<DnsNameTable>, note: PathBuf) -> ResolverCheck {
-        ResolverCheck {
+impl HostResolverMonitor {
+    pub(super) fn new(names: Arc<DnsNameTable>, note: PathBuf) -> HostResolverMonitor {
+        HostResolverMonitor {
             names,
             note,
             misses: MISSES_MAX,

@@ -17,8 +17,8 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tokio::sync::{Mutex, MutexGuard};
 
 use quorate_base::AccountId;
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::AuthenticatedApiCall;
 use quorate_wire::sigv4::{CredentialScope, PayloadVerifier};
 
 use super::upload::{BodyError, StreamedUpload};
@@ -51,7 +51,7 @@ const SERIALIZED: [&str; 5] = [
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Forwards AWS calls to upstream endpoints, chosen by the service's signing name.
-pub struct Forwarder {
+pub struct AwsCallForwarder {
     upstreams: BTreeMap<String, UpstreamEndpoint>,
     account: HeaderValue,
     /// A lock for each of the [`SERIALIZED`] services.
@@ -65,10 +65,13 @@ pub(crate) enum ForwardedBody {
     Streamed(Incoming, Box<PayloadVerifier>),
 }
 
-impl Forwarder {
+impl AwsCallForwarder {
     /// Creates a forwarder without opening any connection.
     #[must_use]
-    pub fn new(upstreams: BTreeMap<String, UpstreamEndpoint>, account: &AccountId) -> Forwarder {
+    pub fn new(
+        upstreams: BTreeMap<String, UpstreamEndpoint>,
+        account: &AccountId,
+    ) -> AwsCallForwarder {
         let mut plain = HttpConnector::new();
         plain.enforce_http(false);
         plain.set_nodelay(true);
@@ -77,7 +80,7 @@ impl Forwarder {
             plain,
             tls(upstreams.values().any(UpstreamEndpoint::has_tls)),
         ));
-        Forwarder {
+        AwsCallForwarder {
             upstreams,
             account: account.as_str().parse().expect("digits fit a header"),
             queues: BTreeMap::from(SERIALIZED.map(|service| (service, Mutex::new(())))),
@@ -121,7 +124,7 @@ impl Forwarder {
         scope: Option<&CredentialScope>,
         parts: &Parts,
         body: ForwardedBody,
-    ) -> Result<Response<Incoming>, FrontDoorError> {
+    ) -> Result<Response<Incoming>, ApiListenerError> {
         let service = scope.map_or("s3", |scope| &scope.service);
         let upstream = self
             .upstream(service)
@@ -183,7 +186,7 @@ impl Forwarder {
         scope: &CredentialScope,
         parts: Parts,
         body: Bytes,
-    ) -> Result<Response<Bytes>, FrontDoorError> {
+    ) -> Result<Response<Bytes>, ApiListenerError> {
         self.ask_within(scope, parts, body, READ_TIMEOUT).await
     }
 
@@ -193,7 +196,7 @@ impl Forwarder {
         mut parts: Parts,
         body: Bytes,
         within: Duration,
-    ) -> Result<Response<Bytes>, FrontDoorError> {
+    ) -> Result<Response<Bytes>, ApiListenerError> {
         parts.headers.remove(http::header::ACCEPT_ENCODING);
         let request = async {
             let (mut head, body) = self
@@ -220,8 +223,8 @@ impl Forwarder {
     pub async fn call(
         &self,
         service: &str,
-        call: VerifiedCall,
-    ) -> Result<Response<Bytes>, FrontDoorError> {
+        call: AuthenticatedApiCall,
+    ) -> Result<Response<Bytes>, ApiListenerError> {
         let (mut parts, ()) = Request::new(()).into_parts();
         (parts.method, parts.headers) = (call.method, call.headers);
         parts.uri = call.target.parse().map_err(|_| malformed())?;
@@ -239,7 +242,7 @@ impl Forwarder {
         self.ask_within(&scope, parts, call.body, within).await
     }
 
-    fn failed(&self, service: &str, error: &(dyn Error + 'static)) -> FrontDoorError {
+    fn failed(&self, service: &str, error: &(dyn Error + 'static)) -> ApiListenerError {
         let cause = std::iter::successors(Some(error), |error| (*error).source())
             .last()
             .unwrap_or(error);
@@ -251,7 +254,7 @@ impl Forwarder {
         cause
             .downcast_ref()
             .cloned()
-            .unwrap_or_else(|| FrontDoorError {
+            .unwrap_or_else(|| ApiListenerError {
                 status: StatusCode::BAD_GATEWAY,
                 code: "BadGateway",
                 message: format!(
@@ -267,12 +270,12 @@ fn refuse_error_page(
     service: &str,
     upstream: &UpstreamEndpoint,
     response: &Response<Incoming>,
-) -> Result<(), FrontDoorError> {
+) -> Result<(), ApiListenerError> {
     let kind = response.headers().get(http::header::CONTENT_TYPE);
     if response.status() == StatusCode::INTERNAL_SERVER_ERROR
         && kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"))
     {
-        return Err(FrontDoorError {
+        return Err(ApiListenerError {
             status: StatusCode::BAD_REQUEST,
             code: "ForwardedCallFailed",
             message: format!(
@@ -301,8 +304,8 @@ pub(super) fn tls(is_needed: bool) -> rustls::ClientConfig {
 
 /// The error for a service that is neither offered nor forwarded. It has a code of its own, because tools ignore AWS's
 /// `InvalidAction` and would hide the message.
-fn not_offered(service: &str) -> FrontDoorError {
-    FrontDoorError {
+fn not_offered(service: &str) -> ApiListenerError {
+    ApiListenerError {
         status: StatusCode::BAD_REQUEST,
         code: "ServiceNotOffered",
         message: format!(

@@ -12,6 +12,6 @@ mod upstream;
 mod webhook;
 
 pub(crate) use forwarder::ForwardedBody;
-pub use forwarder::{DEFAULT, Forwarder};
-pub use upstream::{UpstreamEndpoint, UpstreamKey, parse_url};
+pub use forwarder::{AwsCallForwarder, DEFAULT};
+pub use upstream::{UpstreamAccessKey, UpstreamEndpoint, parse_url};
 pub use webhook::Webhook;

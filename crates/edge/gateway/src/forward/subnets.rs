@@ -8,7 +8,7 @@ use quorate_base::{BoxedFuture, RegionName};
 use quorate_wire::sigv4::CredentialScope;
 use quorate_wire::subnets::{Subnet, SubnetSource};
 
-use super::forwarder::Forwarder;
+use super::forwarder::AwsCallForwarder;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -31,7 +31,7 @@ struct SubnetItem {
     vpc_id: String,
 }
 
-impl SubnetSource for Forwarder {
+impl SubnetSource for AwsCallForwarder {
     fn describe<'a>(
         &'a self,
         region: &'a RegionName,

@@ -5,10 +5,10 @@ use http::uri::Scheme;
 use http::{HeaderMap, HeaderValue, Method, Uri};
 
 use quorate_base::UnixMillis;
-use quorate_wire::error::FrontDoorError;
+use quorate_wire::error::ApiListenerError;
 use quorate_wire::sigv4::{
-    CONTENT_SHA256, CredentialScope, RequestTime, SecretAccessKey, SignedRequest, UNSIGNED_PAYLOAD,
-    sign,
+    CONTENT_SHA256, CredentialScope, SecretAccessKey, SignatureTimestamp, SignedRequest,
+    UNSIGNED_PAYLOAD, sign,
 };
 
 use super::forwarder::DEFAULT;
@@ -47,11 +47,11 @@ pub struct UpstreamEndpoint {
     /// The endpoint's URL, validated by [`parse_url`].
     pub url: Uri,
     /// The access key for this endpoint.
-    pub key: UpstreamKey,
+    pub key: UpstreamAccessKey,
 }
 
 /// An access key of another endpoint.
-pub struct UpstreamKey {
+pub struct UpstreamAccessKey {
     /// The access key id.
     pub id: String,
     /// Its secret.
@@ -132,8 +132,9 @@ impl UpstreamEndpoint {
         uri: &Uri,
         headers: &mut HeaderMap,
         body: &[u8],
-    ) -> Result<(), FrontDoorError> {
-        let now = RequestTime::from_unix_seconds((UnixMillis::now().0 / 1_000).cast_signed());
+    ) -> Result<(), ApiListenerError> {
+        let now =
+            SignatureTimestamp::from_unix_seconds((UnixMillis::now().0 / 1_000).cast_signed());
         let date = now.to_basic();
         headers.insert("x-amz-date", date.parse().expect("a date fits a header"));
         if let Some(token) = &self.key.token {
@@ -170,8 +171,8 @@ impl UpstreamEndpoint {
     }
 }
 
-pub(super) fn malformed() -> FrontDoorError {
-    FrontDoorError {
+pub(super) fn malformed() -> ApiListenerError {
+    ApiListenerError {
         status: http::StatusCode::BAD_REQUEST,
         code: "InvalidRequest",
         message: String::from("The request's path or credential scope cannot be forwarded."),

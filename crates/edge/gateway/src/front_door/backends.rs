@@ -8,8 +8,8 @@ use tokio::sync::{Notify, watch};
 use quorate_iam::Authorizer;
 use quorate_wire::service::AwsService;
 
-use crate::forward::Forwarder;
-use crate::front_door::browser::BrowserPages;
+use crate::forward::AwsCallForwarder;
+use crate::front_door::browser_pages::BrowserPages;
 use crate::front_door::health_and_metrics::MetricsPage;
 use crate::front_door::test_mode::TestMode;
 
@@ -17,7 +17,7 @@ use crate::front_door::test_mode::TestMode;
 pub struct ApiBackends {
     pub(crate) services: BTreeMap<&'static str, Arc<dyn AwsService>>,
     pub(crate) gate: Arc<Authorizer>,
-    pub(crate) forwarder: Arc<Forwarder>,
+    pub(crate) forwarder: Arc<AwsCallForwarder>,
     /// The source of the `/metrics` page, if the gateway serves one.
     pub metrics: Option<Arc<dyn MetricsPage>>,
     /// Serves the console's pages to browsers.
@@ -31,7 +31,7 @@ impl ApiBackends {
     pub fn new(
         services: impl IntoIterator<Item = Arc<dyn AwsService>>,
         gate: Arc<Authorizer>,
-        forwarder: Arc<Forwarder>,
+        forwarder: Arc<AwsCallForwarder>,
     ) -> ApiBackends {
         ApiBackends {
             services: services
@@ -56,12 +56,12 @@ struct BackendSwitchState {
 
 /// Connects the API listener to its backends. Requests wait while there are none.
 #[derive(Default)]
-pub struct BackendSwitch {
+pub struct ApiBackendSwitch {
     state: watch::Sender<BackendSwitchState>,
     reset: Notify,
 }
 
-impl BackendSwitch {
+impl ApiBackendSwitch {
     /// Gives the API listener its handlers, which releases the requests that wait for them.
     pub fn connect(&self, backends: ApiBackends) {
         self.state

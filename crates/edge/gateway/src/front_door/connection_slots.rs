@@ -40,14 +40,14 @@ struct SlotHolder {
 }
 
 /// A connection's slot, released when dropped.
-pub(crate) struct SlotGuard {
+pub(crate) struct ConnectionSlotGuard {
     slots: Arc<ConnectionSlots>,
     number: u64,
     leave: CancellationToken,
 }
 
 /// A guard that protects an API connection from eviction while its request is being answered.
-pub(crate) struct EvictionGuard<'s>(&'s SlotGuard);
+pub(crate) struct EvictionProtectionGuard<'s>(&'s ConnectionSlotGuard);
 
 impl ConnectionSlots {
     pub(crate) fn new(max: usize) -> Arc<ConnectionSlots> {
@@ -62,7 +62,10 @@ impl ConnectionSlots {
     }
 
     /// Gives a connection a slot, evicting another if needed. None while all are serving requests.
-    pub(crate) fn take(self: &Arc<ConnectionSlots>, address: IpAddr) -> Option<SlotGuard> {
+    pub(crate) fn take(
+        self: &Arc<ConnectionSlots>,
+        address: IpAddr,
+    ) -> Option<ConnectionSlotGuard> {
         let now = Instant::now();
         let mut taken = self.taken();
         if taken.seats.len() >= self.max {
@@ -81,7 +84,7 @@ impl ConnectionSlots {
             leave: leave.clone(),
         };
         taken.seats.insert(number, holder);
-        Some(SlotGuard {
+        Some(ConnectionSlotGuard {
             slots: Arc::clone(self),
             number,
             leave,
@@ -104,7 +107,7 @@ fn decide_eviction(seats: &BTreeMap<u64, SlotHolder>, now: Instant) -> Option<u6
     idle.min().map(|(.., number)| number)
 }
 
-impl SlotGuard {
+impl ConnectionSlotGuard {
     /// Waits until this connection is evicted.
     pub(crate) async fn wait_for_eviction(&self) {
         self.leave.cancelled().await;
@@ -112,8 +115,8 @@ impl SlotGuard {
 
     /// Protects the slot from eviction while a signed request is answered, and while the answer is read. None if the connection
     /// was already evicted: the request must not begin then, as nobody would hear its answer.
-    pub(crate) fn work(&self) -> Option<EvictionGuard<'_>> {
-        self.set(None).then_some(EvictionGuard(self))
+    pub(crate) fn work(&self) -> Option<EvictionProtectionGuard<'_>> {
+        self.set(None).then_some(EvictionProtectionGuard(self))
     }
 
     /// Sets the idle time, and returns whether the connection still holds its slot.
@@ -128,13 +131,13 @@ impl SlotGuard {
     }
 }
 
-impl Drop for EvictionGuard<'_> {
+impl Drop for EvictionProtectionGuard<'_> {
     fn drop(&mut self) {
         self.0.set(Some(Instant::now() + READ_WITHIN));
     }
 }
 
-impl Drop for SlotGuard {
+impl Drop for ConnectionSlotGuard {
     fn drop(&mut self) {
         self.slots.taken().seats.remove(&self.number);
     }

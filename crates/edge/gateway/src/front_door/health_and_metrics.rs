@@ -5,7 +5,7 @@ use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 
 use crate::front_door::responses::whole;
 
-use crate::front_door::BackendSwitch;
+use crate::front_door::ApiBackendSwitch;
 
 /// The source of the `/metrics` page.
 pub trait MetricsPage: Send + Sync {
@@ -43,7 +43,7 @@ pub(crate) fn is_unsigned_read(method: &Method, headers: &HeaderMap) -> bool {
 }
 
 /// The health response for this path, if it is our health URL or one of LocalStack's.
-pub(crate) fn health_at(path: &str, switch: &BackendSwitch) -> Option<Response<Bytes>> {
+pub(crate) fn health_at(path: &str, switch: &ApiBackendSwitch) -> Option<Response<Bytes>> {
     let is_ready = switch.is_ready();
     let page = match path {
         "/health" if switch.is_cut_off() => {

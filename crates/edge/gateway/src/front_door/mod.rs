@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! accept ─► read head ─► local page?        (/health, /metrics: unsigned; the console checks its own sessions)
-//!           (bounded)    read body (bounded) ─► check signature ─► Gate ─► Service, or another endpoint ─► answer
+//!           (bounded)    read body (bounded) ─► check signature ─► authorize ─► service, or another endpoint ─► answer
 //! ```
 //!
 //! Invariants
@@ -12,7 +12,7 @@
 
 mod backends;
 mod body;
-mod browser;
+mod browser_pages;
 mod config;
 mod connection_slots;
 mod health_and_metrics;
@@ -28,11 +28,11 @@ mod uncancellable;
 #[cfg(test)]
 mod tests;
 
-pub use backends::{ApiBackends, BackendSwitch};
-pub use browser::{BrowserPages, PageBody};
+pub use backends::{ApiBackendSwitch, ApiBackends};
+pub use browser_pages::{BrowserPages, BrowserResponseBody};
 pub use config::FrontDoorConfig;
 pub use health_and_metrics::MetricsPage;
-pub use quorate_iam::AccessKeyRecord;
+pub use quorate_iam::AdminAccessKeyRecord;
 pub use server::FrontDoor;
 pub use test_mode::{AccessKeyResetFn, RESET_PATH, TestMode};
 pub use tls::{CertificateError, ListenerTls};

@@ -10,15 +10,15 @@ use http::request::Parts;
 use http::{HeaderValue, Request, Response};
 use http_body_util::Either;
 use hyper::body::Incoming;
-use quorate_wire::error::FrontDoorError;
+use quorate_wire::error::ApiListenerError;
 use quorate_wire::sigv4::{CredentialScope, SignatureVerifier};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::front_door::backends::{ApiBackends, BackendSwitch};
-use crate::front_door::browser::PageBody;
+use crate::front_door::backends::{ApiBackendSwitch, ApiBackends};
+use crate::front_door::browser_pages::BrowserResponseBody;
 use crate::front_door::config::FrontDoorConfig;
-use crate::front_door::connection_slots::SlotGuard;
+use crate::front_door::connection_slots::ConnectionSlotGuard;
 use crate::front_door::reset::{is_reset, reset};
 use crate::front_door::route::ApiRequest;
 use crate::front_door::{body, health_and_metrics, responses};
@@ -26,28 +26,28 @@ use crate::front_door::{body, health_and_metrics, responses};
 const REQUEST_ID: &str = "x-amzn-requestid";
 
 /// An HTTP response: either generated here, or streamed from an upstream endpoint.
-pub(crate) type Reply = Response<Either<PageBody, Incoming>>;
+pub(crate) type ApiHttpResponse = Response<Either<BrowserResponseBody, Incoming>>;
 
-pub(crate) fn reply(response: Response<Bytes>) -> Reply {
-    response.map(|bytes| Either::Left(PageBody::Whole(bytes)))
+pub(crate) fn reply(response: Response<Bytes>) -> ApiHttpResponse {
+    response.map(|bytes| Either::Left(BrowserResponseBody::Whole(bytes)))
 }
 
 /// The state that all connections of the API listener share.
-pub(crate) struct ListenerState {
+pub(crate) struct ApiListenerState {
     pub(crate) config: FrontDoorConfig,
-    pub(crate) switch: Arc<BackendSwitch>,
+    pub(crate) switch: Arc<ApiBackendSwitch>,
     pub(crate) verifier: SignatureVerifier,
     pub(crate) bodies: Arc<Semaphore>,
 }
 
-impl ListenerState {
+impl ApiListenerState {
     /// Answers one request.
     pub(crate) async fn answer(
         self: Arc<Self>,
         peer: SocketAddr,
-        slot: Arc<SlotGuard>,
+        slot: Arc<ConnectionSlotGuard>,
         request: Request<Incoming>,
-    ) -> Reply {
+    ) -> ApiHttpResponse {
         let (parts, body) = request.into_parts();
         if health_and_metrics::is_unsigned_read(&parts.method, &parts.headers)
             && let Some(page) = health_and_metrics::health_at(parts.uri.path(), &self.switch)
@@ -63,10 +63,10 @@ impl ListenerState {
     async fn through_backends(
         self: Arc<Self>,
         peer: SocketAddr,
-        slot: Arc<SlotGuard>,
+        slot: Arc<ConnectionSlotGuard>,
         parts: Parts,
         body: Incoming,
-    ) -> Result<Reply, FrontDoorError> {
+    ) -> Result<ApiHttpResponse, ApiListenerError> {
         let backends = timeout(self.config.answer_timeout(), self.switch.backends()).await;
         let backends = backends.map_err(|_| responses::not_ready())?;
         let runtime = backends.test_mode.as_ref().map(|mode| mode.runtime.clone());
@@ -92,10 +92,10 @@ impl ListenerState {
         &self,
         backends: &ApiBackends,
         peer: SocketAddr,
-        slot: &SlotGuard,
+        slot: &ConnectionSlotGuard,
         parts: Parts,
         body: Incoming,
-    ) -> Result<Reply, FrontDoorError> {
+    ) -> Result<ApiHttpResponse, ApiListenerError> {
         let target = target_of(&parts);
         if let Some(browser) = &backends.browser
             && !parts.headers.contains_key(AUTHORIZATION)
@@ -155,7 +155,11 @@ fn target_of(parts: &Parts) -> &str {
 }
 
 /// Adds the headers that every answer of the API has.
-fn with_headers(mut response: Reply, request: &Parts, request_id: &str) -> Reply {
+fn with_headers(
+    mut response: ApiHttpResponse,
+    request: &Parts,
+    request_id: &str,
+) -> ApiHttpResponse {
     let is_forwarded = matches!(response.body(), Either::Right(_));
     let headers = response.headers_mut();
     if request.headers.contains_key(ORIGIN) && !headers.contains_key(ACCESS_CONTROL_ALLOW_ORIGIN) {

@@ -7,10 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, StatusCode, Uri};
-use quorate_wire::error::FrontDoorError;
+use quorate_wire::error::ApiListenerError;
 
-use crate::forward::{DEFAULT, ForwardedBody, Forwarder};
-use crate::front_door::backends::{ApiBackends, BackendSwitch};
+use crate::forward::{AwsCallForwarder, DEFAULT, ForwardedBody};
+use crate::front_door::backends::{ApiBackendSwitch, ApiBackends};
 use crate::front_door::responses;
 use crate::front_door::test_mode::{RESET_PATH, refuse_foreign_pages};
 
@@ -24,10 +24,10 @@ pub(crate) fn is_reset(request: &Parts) -> bool {
 }
 
 pub(crate) async fn reset(
-    switch: &BackendSwitch,
+    switch: &ApiBackendSwitch,
     backends: Arc<ApiBackends>,
     request: &Parts,
-) -> Result<(), FrontDoorError> {
+) -> Result<(), ApiListenerError> {
     let mode = backends
         .test_mode
         .as_ref()
@@ -52,7 +52,10 @@ pub(crate) async fn reset(
 }
 
 /// Resets the forwarded emulator. Tries each emulator's reset URL, since the client may have called the wrong one.
-async fn reset_emulator(forwarder: &Forwarder, mut request: Parts) -> Result<(), FrontDoorError> {
+async fn reset_emulator(
+    forwarder: &AwsCallForwarder,
+    mut request: Parts,
+) -> Result<(), ApiListenerError> {
     request.headers.clear();
     for path in EMULATORS_PATHS {
         request.uri = Uri::from_static(path);
@@ -70,8 +73,8 @@ async fn reset_emulator(forwarder: &Forwarder, mut request: Parts) -> Result<(),
     )))
 }
 
-fn failed(message: String) -> FrontDoorError {
-    FrontDoorError {
+fn failed(message: String) -> ApiListenerError {
+    ApiListenerError {
         status: StatusCode::BAD_REQUEST,
         code: "ResetFailed",
         message,

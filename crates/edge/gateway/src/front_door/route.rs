@@ -9,19 +9,19 @@ use http::request::Parts;
 use http_body_util::Either;
 use hyper::body::Incoming;
 use quorate_base::{RegionName, UnixMillis};
-use quorate_iam::{AccessKey, AuthenticatedCaller, IamError};
-use quorate_wire::access::SecureTransport;
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::protocol::Protocol;
-use quorate_wire::service::{AwsService, LocalOrUpstream, VerifiedCall};
+use quorate_iam::{AuthenticatedCaller, IamError, ResolvedAccessKey};
+use quorate_wire::call_permissions::SecureTransportMarker;
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::protocol::AwsWireProtocol;
+use quorate_wire::service::{AuthenticatedApiCall, AwsService, CallHandlingSide};
 use quorate_wire::sigv4::{CredentialScope, SignedRequest, session_token};
 use serde_json::Value;
 
 use crate::forward::ForwardedBody;
 use crate::front_door::backends::ApiBackends;
 use crate::front_door::body::{self, BufferedBody};
-use crate::front_door::connection_slots::SlotGuard;
-use crate::front_door::request_handler::{ListenerState, Reply, reply};
+use crate::front_door::connection_slots::ConnectionSlotGuard;
+use crate::front_door::request_handler::{ApiHttpResponse, ApiListenerState, reply};
 use crate::front_door::responses;
 use crate::front_door::test_mode::refuse_foreign_pages;
 use crate::front_door::uncancellable::{PanicError, UncancellableFuture};
@@ -30,10 +30,10 @@ use crate::front_door::uncancellable::{PanicError, UncancellableFuture};
 const FORWARDED_BYTES_MAX: u32 = 72 << 20;
 
 pub(crate) struct ApiRequest<'a> {
-    pub(crate) state: &'a ListenerState,
+    pub(crate) state: &'a ApiListenerState,
     pub(crate) backends: &'a ApiBackends,
     pub(crate) peer: SocketAddr,
-    pub(crate) slot: &'a SlotGuard,
+    pub(crate) slot: &'a ConnectionSlotGuard,
     pub(crate) parts: &'a Parts,
     pub(crate) target: &'a str,
     /// The signature scope that the request claims, not yet verified. It decides only how the body is read, and the format of
@@ -50,7 +50,7 @@ struct AuthenticatedClient {
 }
 
 impl ApiRequest<'_> {
-    pub(crate) async fn answer(&self, body: Incoming) -> Reply {
+    pub(crate) async fn answer(&self, body: Incoming) -> ApiHttpResponse {
         let refuse_unread = |error| reply(responses::closing(self.refuse(&error)));
         if self.backends.test_mode.is_some()
             && let Err(error) = refuse_foreign_pages(&self.parts.headers)
@@ -105,7 +105,7 @@ impl ApiRequest<'_> {
         config.body_bytes_max
     }
 
-    async fn stream(&self, body: Incoming) -> Result<Reply, FrontDoorError> {
+    async fn stream(&self, body: Incoming) -> Result<ApiHttpResponse, ApiListenerError> {
         let caller = self.claimed.map(|_| self.admit(b"")).transpose()?;
         if caller
             .as_ref()
@@ -142,8 +142,8 @@ impl ApiRequest<'_> {
         }
     }
 
-    fn call_of(&self, admitted: &AuthenticatedClient, body: Bytes) -> VerifiedCall {
-        VerifiedCall {
+    fn call_of(&self, admitted: &AuthenticatedClient, body: Bytes) -> AuthenticatedApiCall {
+        AuthenticatedApiCall {
             region: admitted.region.clone(),
             account: admitted.caller.key.account.clone(),
             access_key: admitted.scope.access_key.clone(),
@@ -156,7 +156,7 @@ impl ApiRequest<'_> {
         }
     }
 
-    async fn serve(&self, held: BufferedBody) -> Result<Reply, FrontDoorError> {
+    async fn serve(&self, held: BufferedBody) -> Result<ApiHttpResponse, ApiListenerError> {
         let admitted = self.admit(&held.bytes)?;
         let scope = &admitted.scope;
         if scope.is_object_storage() {
@@ -175,16 +175,16 @@ impl ApiRequest<'_> {
             .filter(|_| forwarder.serves(&scope.service))
             .map(|service| service.side(&call));
         match (service, side) {
-            (None, _) | (_, Some(LocalOrUpstream::There)) => {
+            (None, _) | (_, Some(CallHandlingSide::There)) => {
                 // Boxed, to keep the futures of item requests small.
                 Box::pin(self.forward(&admitted, &call, ForwardedBody::Whole(held.bytes.clone())))
                     .await
             }
-            (Some(service), None | Some(LocalOrUpstream::Here)) => self
+            (Some(service), None | Some(CallHandlingSide::Here)) => self
                 .call(admitted.caller, service.clone(), call, held)
                 .await
                 .map(reply),
-            (Some(service), Some(LocalOrUpstream::Both(list))) => {
+            (Some(service), Some(CallHandlingSide::Both(list))) => {
                 let body = call.body.clone();
                 let ours = self
                     .call(admitted.caller, service.clone(), call, held)
@@ -201,9 +201,9 @@ impl ApiRequest<'_> {
     async fn forward(
         &self,
         admitted: &AuthenticatedClient,
-        call: &VerifiedCall,
+        call: &AuthenticatedApiCall,
         body: ForwardedBody,
-    ) -> Result<Reply, FrontDoorError> {
+    ) -> Result<ApiHttpResponse, ApiListenerError> {
         let ApiBackends {
             gate, forwarder, ..
         } = self.backends;
@@ -218,20 +218,24 @@ impl ApiRequest<'_> {
             .map(Either::Right))
     }
 
-    fn key(&self, id: &str) -> Result<Arc<AccessKey>, IamError> {
+    fn key(&self, id: &str) -> Result<Arc<ResolvedAccessKey>, IamError> {
         let token = session_token(self.target, &self.parts.headers);
         self.backends.gate.directory.find(id, token.as_deref())
     }
 
-    fn caller(&self, key: Arc<AccessKey>) -> AuthenticatedCaller {
+    fn caller(&self, key: Arc<ResolvedAccessKey>) -> AuthenticatedCaller {
         AuthenticatedCaller {
             key,
             source: Some(self.peer.ip()),
-            is_secure: self.parts.extensions.get::<SecureTransport>().is_some(),
+            is_secure: self
+                .parts
+                .extensions
+                .get::<SecureTransportMarker>()
+                .is_some(),
         }
     }
 
-    fn admit(&self, body: &[u8]) -> Result<AuthenticatedClient, FrontDoorError> {
+    fn admit(&self, body: &[u8]) -> Result<AuthenticatedClient, ApiListenerError> {
         let admitted = self.admit_to_tests().unwrap_or_else(|| self.verify(body));
         if let (Err(error), Some(scope)) = (&admitted, self.claimed) {
             self.backends.gate.note_unauthenticated(
@@ -245,7 +249,7 @@ impl ApiRequest<'_> {
         admitted
     }
 
-    fn verify(&self, body: &[u8]) -> Result<AuthenticatedClient, FrontDoorError> {
+    fn verify(&self, body: &[u8]) -> Result<AuthenticatedClient, ApiListenerError> {
         let request = SignedRequest {
             method: &self.parts.method,
             target: self.target,
@@ -277,7 +281,7 @@ impl ApiRequest<'_> {
     }
 
     /// Admits a request without a signature check. None outside test mode, and for a request that names no service.
-    fn admit_to_tests(&self) -> Option<Result<AuthenticatedClient, FrontDoorError>> {
+    fn admit_to_tests(&self) -> Option<Result<AuthenticatedClient, ApiListenerError>> {
         let mode = self.backends.test_mode.as_ref()?;
         let mut scope = match self.claimed {
             Some(scope) => scope.clone(),
@@ -302,7 +306,7 @@ impl ApiRequest<'_> {
             Err(error) if self.backends.gate.refuses_in_tests(&scope.access_key) => {
                 return Some(Err(error.into()));
             }
-            Err(_) => AccessKey::unchecked(&scope.access_key, &mode.account),
+            Err(_) => ResolvedAccessKey::unchecked(&scope.access_key, &mode.account),
         };
         Some(Ok(AuthenticatedClient {
             scope,
@@ -316,9 +320,9 @@ impl ApiRequest<'_> {
         &self,
         caller: AuthenticatedCaller,
         service: Arc<dyn AwsService>,
-        call: VerifiedCall,
+        call: AuthenticatedApiCall,
         held: BufferedBody,
-    ) -> Result<Response<Bytes>, FrontDoorError> {
+    ) -> Result<Response<Bytes>, ApiListenerError> {
         let gate = self.backends.gate.clone();
         let answer = UncancellableFuture::new(async move {
             let response = gate.call(&caller, &*service, call).await;
@@ -350,10 +354,10 @@ impl ApiRequest<'_> {
     }
 
     /// A refusal in the protocol of the service that was asked.
-    fn refuse(&self, error: &FrontDoorError) -> Response<Bytes> {
+    fn refuse(&self, error: &ApiListenerError) -> Response<Bytes> {
         let protocol = self
             .claimed
-            .map(|scope| Protocol::of(&scope.service, self.target, &self.parts.headers));
+            .map(|scope| AwsWireProtocol::of(&scope.service, self.target, &self.parts.headers));
         match (self.claimed_service(), protocol) {
             (Some(service), _) if !service.has_several_protocols() => {
                 service.refuse(self.id, error)

@@ -10,8 +10,8 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_base::BoxedFuture;
-use quorate_wire::access::SecureTransport;
-use quorate_wire::error::FrontDoorError;
+use quorate_wire::call_permissions::SecureTransportMarker;
+use quorate_wire::error::ApiListenerError;
 use quorate_wire::sigv4::SignatureVerifier;
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -22,10 +22,10 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::front_door::backends::BackendSwitch;
+use crate::front_door::backends::ApiBackendSwitch;
 use crate::front_door::config::FrontDoorConfig;
-use crate::front_door::connection_slots::{ConnectionSlots, SlotGuard};
-use crate::front_door::request_handler::ListenerState;
+use crate::front_door::connection_slots::{ConnectionSlotGuard, ConnectionSlots};
+use crate::front_door::request_handler::ApiListenerState;
 use crate::front_door::responses;
 use crate::front_door::tls::{self, ListenerTls};
 
@@ -46,7 +46,7 @@ const REFUSED_BYTES_MAX: u64 = 1 << 20;
 pub struct FrontDoor {
     listener: TcpListener,
     floating: watch::Sender<Option<Arc<TcpListener>>>,
-    state: ListenerState,
+    state: ApiListenerState,
     tls: ListenerTls,
 }
 
@@ -57,13 +57,13 @@ impl FrontDoor {
     /// `InvalidInput` when the settings contradict each other; whatever `bind` says.
     pub async fn bind(
         config: FrontDoorConfig,
-        switch: Arc<BackendSwitch>,
+        switch: Arc<ApiBackendSwitch>,
     ) -> io::Result<FrontDoor> {
         let invalid = |why| io::Error::new(io::ErrorKind::InvalidInput, why);
         config.validate().map_err(invalid)?;
         let listener = TcpListener::bind(config.listen).await?;
         let bodies = Arc::new(Semaphore::new(config.bodies_bytes_max as usize));
-        let state = ListenerState {
+        let state = ApiListenerState {
             config,
             switch,
             verifier: SignatureVerifier::default(),
@@ -184,7 +184,7 @@ async fn accept_second(
 }
 
 /// A connection with plain HTTP on the left, or with TLS on the right.
-type HttpStream = Either<TcpStream, Box<tokio_rustls::server::TlsStream<TcpStream>>>;
+type MaybeTlsStream = Either<TcpStream, Box<tokio_rustls::server::TlsStream<TcpStream>>>;
 
 /// Waits for a client's first byte, and then for its handshake if it begins one. None if either does not come in time.
 async fn open(
@@ -192,7 +192,7 @@ async fn open(
     peer: SocketAddr,
     tls: &ListenerTls,
     within: Duration,
-) -> Option<HttpStream> {
+) -> Option<MaybeTlsStream> {
     let opened = async {
         // Peek, because a socket may be reported readable without any data.
         let mut byte = [0];
@@ -212,11 +212,11 @@ async fn open(
 
 /// Serves the requests of one connection.
 async fn serve(
-    state: Arc<ListenerState>,
+    state: Arc<ApiListenerState>,
     tls: &ListenerTls,
     stream: TcpStream,
     peer: SocketAddr,
-    slot: Arc<SlotGuard>,
+    slot: Arc<ConnectionSlotGuard>,
     shutdown: CancellationToken,
 ) {
     let socket = SockRef::from(&stream);
@@ -240,7 +240,7 @@ async fn serve(
     let is_secure = matches!(stream, Either::Right(_));
     let service = service_fn(move |mut request: http::Request<_>| {
         if is_secure {
-            request.extensions_mut().insert(SecureTransport);
+            request.extensions_mut().insert(SecureTransportMarker);
         }
         let state = Arc::clone(&answering);
         let slot = Arc::clone(&slot);
@@ -281,7 +281,7 @@ async fn serve(
 
 /// Sends an HTTP error response, and closes the connection. The client's input is drained first, because a TCP reset could
 /// otherwise discard the response.
-async fn refuse(mut stream: HttpStream, why: &FrontDoorError) {
+async fn refuse(mut stream: MaybeTlsStream, why: &ApiListenerError) {
     let body = responses::generic_error("-", why).into_body();
     let head = format!(
         "HTTP/1.1 {}\r\ncontent-type: text/xml\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",

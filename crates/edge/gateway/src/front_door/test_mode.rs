@@ -7,7 +7,7 @@ use http::{HeaderMap, StatusCode, Uri};
 use tokio::runtime::Handle;
 
 use quorate_base::{AccountId, RegionName};
-use quorate_wire::error::FrontDoorError;
+use quorate_wire::error::ApiListenerError;
 
 /// A `POST` to this path removes all resources.
 pub const RESET_PATH: &str = "/_quorate/reset";
@@ -40,7 +40,7 @@ impl TestMode {
 
 /// Rejects requests from web pages that are not on localhost. Test mode checks no keys, so any page that the user visits could
 /// otherwise call the API.
-pub(crate) fn refuse_foreign_pages(headers: &HeaderMap) -> Result<(), FrontDoorError> {
+pub(crate) fn refuse_foreign_pages(headers: &HeaderMap) -> Result<(), ApiListenerError> {
     let is_foreign = match headers.get(ORIGIN) {
         Some(origin) => {
             !Uri::try_from(origin.as_bytes()).is_ok_and(|page| page.host().is_some_and(is_local))
@@ -51,7 +51,7 @@ pub(crate) fn refuse_foreign_pages(headers: &HeaderMap) -> Result<(), FrontDoorE
             .is_some_and(|site| site == "cross-site"),
     };
     if is_foreign {
-        return Err(FrontDoorError {
+        return Err(ApiListenerError {
             status: StatusCode::FORBIDDEN,
             code: "AccessDenied",
             message: String::from(

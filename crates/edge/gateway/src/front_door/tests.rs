@@ -9,24 +9,26 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
 use quorate_base::{AccountId, UnixMillis};
 use quorate_control::{Catalog, Txn};
-use quorate_iam::{AccessKeyRecord, Authorizer, PolicyEnforcement};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{ApiResponseFuture, AwsService, VerifiedCall};
-use quorate_wire::sigv4::{CredentialScope, RequestTime, SecretAccessKey, SignedRequest, sign};
+use quorate_iam::{AdminAccessKeyRecord, Authorizer, PolicyEnforcementMode};
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
+use quorate_wire::sigv4::{
+    CredentialScope, SecretAccessKey, SignatureTimestamp, SignedRequest, sign,
+};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::{ApiBackends, BackendSwitch, FrontDoor, FrontDoorConfig, MetricsPage};
-use crate::forward::Forwarder;
+use super::{ApiBackendSwitch, ApiBackends, FrontDoor, FrontDoorConfig, MetricsPage};
+use crate::forward::AwsCallForwarder;
 
 const SECRET: &str = "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY";
 const DEADLINE: Duration = Duration::from_secs(20);
 
 async fn gate() -> Arc<Authorizer> {
-    let key = AccessKeyRecord {
+    let key = AdminAccessKeyRecord {
         secret: SECRET.into(),
         account: AccountId::default(),
         created_at: UnixMillis::now(),
@@ -38,7 +40,7 @@ async fn gate() -> Arc<Authorizer> {
         .unwrap();
     Authorizer::start(
         vec![("us-east-1".parse().unwrap(), catalog)],
-        PolicyEnforcement::Enforce,
+        PolicyEnforcementMode::Enforce,
         false,
         None,
     )
@@ -60,7 +62,7 @@ impl AwsService for EchoService {
         headers.contains_key("x-echo")
     }
 
-    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
+    fn call(&self, call: AuthenticatedApiCall) -> ApiResponseFuture<'_> {
         self.calls.fetch_add(1, Ordering::Relaxed);
         Box::pin(async move {
             match call.target.as_str() {
@@ -76,7 +78,7 @@ impl AwsService for EchoService {
         })
     }
 
-    fn refuse(&self, _: &str, error: &FrontDoorError) -> Response<Bytes> {
+    fn refuse(&self, _: &str, error: &ApiListenerError) -> Response<Bytes> {
         let mut response = Response::new(Bytes::from(format!("echo refuses: {}", error.code)));
         *response.status_mut() = error.status;
         response
@@ -106,10 +108,10 @@ async fn start_listener(change: impl FnOnce(&mut FrontDoorConfig)) -> TestListen
     change(&mut config);
     let echo = Arc::new(EchoService::default());
     let services = [Arc::clone(&echo) as Arc<dyn AwsService>];
-    let forwarder = Forwarder::new(Default::default(), &AccountId::default());
+    let forwarder = AwsCallForwarder::new(Default::default(), &AccountId::default());
     let mut backends = ApiBackends::new(services, gate().await, Arc::new(forwarder));
     backends.metrics = Some(Arc::new(FakeMetricsPage));
-    let switch = Arc::new(BackendSwitch::default());
+    let switch = Arc::new(ApiBackendSwitch::default());
     switch.connect(backends);
     switch.set_ready();
     let listener = FrontDoor::bind(config, switch).await.unwrap();
@@ -126,7 +128,8 @@ async fn start_listener(change: impl FnOnce(&mut FrontDoorConfig)) -> TestListen
 
 /// The bytes of a signed POST.
 fn signed(service: &str, target: &str, body: &str) -> String {
-    let at = RequestTime::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1000).unwrap());
+    let at =
+        SignatureTimestamp::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1000).unwrap());
     let date = at.to_basic();
     let mut headers = HeaderMap::new();
     headers.insert("host", HeaderValue::from_static("localhost"));

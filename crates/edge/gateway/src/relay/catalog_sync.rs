@@ -5,24 +5,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_base::RegionName;
-use quorate_control::{CatalogError, CatalogTableCache, Endpoint, StoredRecord, View, key_of};
-use quorate_network::{ApiAddress, RegionRestrictions};
+use quorate_control::{CatalogError, DecodedTableCache, Endpoint, StoredRecord, View, key_of};
+use quorate_network::{ApiAddress, RegionSourceRestrictions};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::relay::dns_zones::RegionDnsInputs;
-use crate::relay::endpoint_connections::{EndpointConnections, TargetServers};
+use crate::relay::endpoint_connections::{EndpointConnections, EndpointTargetServers};
 use crate::relay::listen::listen;
-use crate::relay::source_filter::SourceFilter;
-use crate::relay::state::{EndpointState, RelayState};
+use crate::relay::source_filter::SecurityGroupFilter;
+use crate::relay::state::{RelayEndpointState, RelayState};
 
 impl RelayState {
     /// Runs until the future is dropped.
     pub(super) async fn follow(self: Arc<RelayState>, region: RegionName, view: View) {
         let own = vec![key_of::<Endpoint>(""), key_of::<ApiAddress>("")];
         let mut wakeup =
-            view.watch(&[own, RegionRestrictions::keys(self.config.services)].concat());
-        let mut endpoints = CatalogTableCache::default();
-        let filter = Arc::<SourceFilter>::default();
+            view.watch(&[own, RegionSourceRestrictions::keys(self.config.services)].concat());
+        let mut endpoints = DecodedTableCache::default();
+        let filter = Arc::<SecurityGroupFilter>::default();
         self.regions()
             .insert(region.clone(), (filter.clone(), RegionDnsInputs::default()));
         loop {
@@ -34,7 +34,7 @@ impl RelayState {
                 tracing::error!(%region, %error, "the endpoints cannot be read: they stay unchanged");
             }
             // Read the restrictions after the endpoints, so that they cover each of those.
-            match RegionRestrictions::read(&view, self.config.services) {
+            match RegionSourceRestrictions::read(&view, self.config.services) {
                 Ok(admission) => {
                     if filter.restrict(admission.endpoints, &self.config).await {
                         ids.extend(endpoints.iter().map(|stored| stored.id.clone()));
@@ -75,8 +75,8 @@ impl RelayState {
     fn apply(
         self: &Arc<RelayState>,
         region: &RegionName,
-        filter: &Arc<SourceFilter>,
-        endpoints: &CatalogTableCache<Endpoint>,
+        filter: &Arc<SecurityGroupFilter>,
+        endpoints: &DecodedTableCache<Endpoint>,
         ids: &BTreeSet<String>,
     ) {
         let mut lines = self.lines();
@@ -102,7 +102,7 @@ impl RelayState {
         for StoredRecord { id, record, .. } in
             ids.iter().filter_map(|id| endpoints.get(id)).cloned()
         {
-            let targets = TargetServers {
+            let targets = EndpointTargetServers {
                 addresses: record.targets.clone(),
                 epoch: record.epoch,
                 direct: record.direct && filter.allows_bypass(record.at),
@@ -124,7 +124,7 @@ impl RelayState {
         }
     }
 
-    fn turn(&self, line: &EndpointState, targets: TargetServers) {
+    fn turn(&self, line: &RelayEndpointState, targets: EndpointTargetServers) {
         let before = line.slot.targets();
         let cut = line.slot.set(targets.clone());
         self.stats.cuts.fetch_add(cut as u64, Ordering::Relaxed);
@@ -141,7 +141,7 @@ impl RelayState {
         }
     }
 
-    fn end(&self, line: &EndpointState, why: &str) {
+    fn end(&self, line: &RelayEndpointState, why: &str) {
         let cut = line.slot.close();
         self.stats.cuts.fetch_add(cut as u64, Ordering::Relaxed);
         tracing::info!(endpoint = %line.id, region = %line.region, cut, "{why}");
@@ -150,13 +150,13 @@ impl RelayState {
     fn begin(
         self: &Arc<RelayState>,
         (region, id): &(RegionName, String),
-        filter: &Arc<SourceFilter>,
+        filter: &Arc<SecurityGroupFilter>,
         record: Endpoint,
-        targets: TargetServers,
-    ) -> Arc<EndpointState> {
+        targets: EndpointTargetServers,
+    ) -> Arc<RelayEndpointState> {
         let slot = EndpointConnections::new(targets, self.stop.child_token());
         slot.set_cluster(record.cluster);
-        let line = Arc::new(EndpointState {
+        let line = Arc::new(RelayEndpointState {
             region: region.clone(),
             id: id.clone(),
             at: record.at,

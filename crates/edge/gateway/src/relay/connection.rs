@@ -13,11 +13,11 @@ use tokio::net::TcpStream;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::relay::cancel::{CANCEL_BYTES_MAX, FirstPacketKind, classify};
 use crate::relay::config::RelayConfig;
 use crate::relay::copy_loop::{FirstToClose, pump};
 use crate::relay::endpoint_connections::{ConnectionRegistration, EndpointConnections};
-use crate::relay::state::EndpointState;
+use crate::relay::postgres_cancel::{CANCEL_BYTES_MAX, PostgresFirstPacketKind, classify};
+use crate::relay::state::RelayEndpointState;
 use crate::relay::stats::add;
 
 /// TCP keepalive probes that may go unanswered.
@@ -26,7 +26,7 @@ const WAKE_EVERY: Duration = Duration::from_secs(1);
 
 /// Relays one client's connection, on a relay thread. `me` is the abort handle of this task.
 pub(crate) async fn relay_connection(
-    line: Arc<EndpointState>,
+    line: Arc<RelayEndpointState>,
     client: StdStream,
     peer: SocketAddr,
     me: AbortHandle,
@@ -41,7 +41,7 @@ pub(crate) async fn relay_connection(
 }
 
 async fn carry_inner(
-    line: &Arc<EndpointState>,
+    line: &Arc<RelayEndpointState>,
     mut client: TcpStream,
     me: &AbortHandle,
 ) -> io::Result<()> {
@@ -107,15 +107,15 @@ struct RelayedStreams<'a> {
 /// Reads the client's first bytes while connecting to the target. None if the client disconnected, or sent a cancel request,
 /// which has been dispatched.
 async fn open<'a>(
-    line: &'a Arc<EndpointState>,
+    line: &'a Arc<RelayEndpointState>,
     client: &mut TcpStream,
     me: &AbortHandle,
 ) -> io::Result<Option<RelayedStreams<'a>>> {
     let mut first = [0; CANCEL_BYTES_MAX];
     let mut seen = 0;
     let mut opening = match line.protocol {
-        EndpointProtocol::Postgres => FirstPacketKind::Unclear,
-        EndpointProtocol::Opaque | EndpointProtocol::Memcached => FirstPacketKind::Session,
+        EndpointProtocol::Postgres => PostgresFirstPacketKind::Unclear,
+        EndpointProtocol::Opaque | EndpointProtocol::Memcached => PostgresFirstPacketKind::Session,
     };
     let config = &line.shared.config;
     let first_byte = tokio::time::sleep(Duration::from_millis(config.first_byte_ms));
@@ -124,11 +124,11 @@ async fn open<'a>(
     tokio::pin!(connecting);
     let mut connected = None;
     loop {
-        if opening == FirstPacketKind::Cancel {
+        if opening == PostgresFirstPacketKind::Cancel {
             hand_on_cancel(line, &first[..seen]);
             return Ok(None);
         }
-        if opening == FirstPacketKind::Session
+        if opening == PostgresFirstPacketKind::Session
             && let Some((backend, membership)) = connected.take()
         {
             return Ok(Some(RelayedStreams {
@@ -138,7 +138,7 @@ async fn open<'a>(
             }));
         }
         tokio::select! {
-            read = client.read(&mut first[seen..]), if opening == FirstPacketKind::Unclear => {
+            read = client.read(&mut first[seen..]), if opening == PostgresFirstPacketKind::Unclear => {
                 let read = read?;
                 if read == 0 {
                     return Ok(None);
@@ -146,7 +146,7 @@ async fn open<'a>(
                 seen += read;
                 opening = classify(&first[..seen]);
             }
-            () = &mut first_byte, if opening == FirstPacketKind::Unclear && seen == 0 => {
+            () = &mut first_byte, if opening == PostgresFirstPacketKind::Unclear && seen == 0 => {
                 add(&line.shared.stats.wait_timeouts);
                 return Ok(None);
             }
@@ -157,7 +157,7 @@ async fn open<'a>(
 
 /// Connects to one of the endpoint's current database servers, and retries until one accepts.
 async fn connect<'a>(
-    line: &'a Arc<EndpointState>,
+    line: &'a Arc<RelayEndpointState>,
     me: &AbortHandle,
 ) -> (TcpStream, ConnectionRegistration<'a>) {
     let config = &line.shared.config;
@@ -231,7 +231,7 @@ async fn connect<'a>(
 }
 
 /// Passes a PostgreSQL cancel request to the relay's cancel handler, on the tokio runtime that created the relay.
-fn hand_on_cancel(line: &Arc<EndpointState>, packet: &[u8]) {
+fn hand_on_cancel(line: &Arc<RelayEndpointState>, packet: &[u8]) {
     let shared = &line.shared;
     let Some(handler) = shared.cancels.clone() else {
         return;

@@ -29,7 +29,7 @@ thread_local! {
 
 /// The copy state of one direction of a relayed connection.
 #[derive(Default)]
-struct CopyDirection {
+struct CopyDirectionState {
     /// The bytes that were read from the sender and did not fit into the receiver's socket. Empty while the receiver keeps up.
     spill: Vec<u8>,
     /// The number of bytes of `spill` that were already written to the receiver.
@@ -57,8 +57,8 @@ pub(crate) async fn pump(
     to_backend: &AtomicU64,
     to_client: &AtomicU64,
 ) -> io::Result<FirstToClose> {
-    let mut up = CopyDirection::default();
-    let mut down = CopyDirection::default();
+    let mut up = CopyDirectionState::default();
+    let mut down = CopyDirectionState::default();
     let mut first = None;
     poll_fn(|cx| {
         SCRATCH.with_borrow_mut(|scratch| {
@@ -81,7 +81,7 @@ pub(crate) async fn pump(
     .await
 }
 
-impl CopyDirection {
+impl CopyDirectionState {
     /// Copies the available bytes in one direction, and is ready once EOF has been forwarded. The runtime's cooperative budget
     /// bounds how long one call goes on.
     fn poll(
@@ -136,9 +136,9 @@ impl CopyDirection {
         }
         if self.sent > 0 {
             // Free the spill buffer, so that a connection that was slow once does not keep its memory while idle.
-            *self = CopyDirection {
+            *self = CopyDirectionState {
                 ended: self.ended,
-                ..CopyDirection::default()
+                ..CopyDirectionState::default()
             };
         }
         Poll::Ready(Ok(()))

@@ -5,21 +5,21 @@ use std::net::{IpAddr, SocketAddr};
 
 use quorate_base::RegionName;
 use quorate_control::{CatalogError, EndpointAddress, NAME_DOMAINS, View, api_name};
-use quorate_network::{ApiAddress, EndpointNaming, RegionHosts};
+use quorate_network::{ApiAddress, EndpointNaming, RegionHostSettings};
 
 use crate::relay::config::RelayConfig;
 
 /// A snapshot of all names that a gateway answers for.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct DnsZones {
-    pub(crate) names: BTreeMap<String, DnsTarget>,
+pub(crate) struct DnsZonesSnapshot {
+    pub(crate) names: BTreeMap<String, DnsRecordTarget>,
     /// The gateways to which each region's zones are delegated.
     pub(crate) name_servers: BTreeMap<RegionName, BTreeSet<IpAddr>>,
 }
 
 /// The address of a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct DnsTarget {
+pub(crate) struct DnsRecordTarget {
     pub(crate) address: IpAddr,
     /// Whether a failover changes the address.
     pub(crate) may_change: bool,
@@ -40,7 +40,7 @@ pub(crate) struct RegionDnsInputs {
 
 impl RegionDnsInputs {
     pub(crate) fn read(view: &View, config: &RelayConfig) -> Result<RegionDnsInputs, CatalogError> {
-        let hosts = RegionHosts::read(view)?;
+        let hosts = RegionHostSettings::read(view)?;
         let delegated = hosts
             .gateways()
             .filter(|it| it.naming == EndpointNaming::Delegated);
@@ -80,10 +80,10 @@ impl RegionDnsInputs {
         at: EndpointAddress,
         servers: &[SocketAddr],
         own: IpAddr,
-    ) -> DnsTarget {
+    ) -> DnsRecordTarget {
         let serving = Vec::from_iter(servers.iter().filter_map(|it| self.gateways.get(&it.ip())));
         let nearest = serving.iter().find(|it| ***it == own).or(serving.first());
-        DnsTarget {
+        DnsRecordTarget {
             address: at.host.or(nearest.map(|it| **it)).unwrap_or(own),
             may_change: at.host.is_none() && self.name_servers.len() + self.gateways.len() > 1,
             is_certain: at.host.is_some() || self.irreplaceable.contains(&at),
@@ -91,7 +91,7 @@ impl RegionDnsInputs {
     }
 
     /// Adds the names of the region's API and of its name servers.
-    pub(crate) fn add_own(&self, zones: &mut DnsZones, region: &RegionName, own: IpAddr) {
+    pub(crate) fn add_own(&self, zones: &mut DnsZonesSnapshot, region: &RegionName, own: IpAddr) {
         let at = |host| EndpointAddress { host, port: 0 };
         zones
             .names

@@ -10,16 +10,16 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use quorate_base::Epoch;
-use quorate_control::ClusterConfiguration;
+use quorate_control::CacheClusterTopology;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::relay::readiness::ServerReadiness;
+use crate::relay::postgres_readiness::PostgresReadinessCache;
 
 /// The database servers to which an endpoint forwards connections, and the failover epoch for which they are its targets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct TargetServers {
+pub(crate) struct EndpointTargetServers {
     pub(crate) addresses: Vec<SocketAddr>,
     pub(crate) epoch: Epoch,
     /// Whether connections may reach a target without the relay.
@@ -27,7 +27,7 @@ pub(crate) struct TargetServers {
     pub(crate) draining: Vec<SocketAddr>,
 }
 
-impl TargetServers {
+impl EndpointTargetServers {
     /// Whether existing connections to this server stay open: it is a current target, or is draining.
     pub(crate) fn keeps(&self, address: &SocketAddr) -> bool {
         self.addresses.contains(address) || self.draining.contains(address)
@@ -36,10 +36,10 @@ impl TargetServers {
 
 /// The state that an endpoint's connections share.
 pub(crate) struct EndpointConnections {
-    targets: watch::Sender<TargetServers>,
+    targets: watch::Sender<EndpointTargetServers>,
     members: Mutex<ConnectionRegistry>,
-    cluster: Mutex<Option<ClusterConfiguration>>,
-    pub(crate) readiness: ServerReadiness,
+    cluster: Mutex<Option<CacheClusterTopology>>,
+    pub(crate) readiness: PostgresReadinessCache,
     /// The round-robin counter for choosing a target.
     turn: AtomicUsize,
     /// Cancelled when the endpoint is removed. That ends its listener, and the connections that wait for a server.
@@ -66,36 +66,39 @@ pub(crate) struct ConnectionRegistration<'a> {
 }
 
 impl EndpointConnections {
-    pub(crate) fn new(targets: TargetServers, gone: CancellationToken) -> EndpointConnections {
+    pub(crate) fn new(
+        targets: EndpointTargetServers,
+        gone: CancellationToken,
+    ) -> EndpointConnections {
         EndpointConnections {
             targets: watch::Sender::new(targets),
             members: Mutex::default(),
             cluster: Mutex::default(),
-            readiness: ServerReadiness::default(),
+            readiness: PostgresReadinessCache::default(),
             turn: AtomicUsize::new(0),
             gone,
         }
     }
 
     /// The current targets.
-    pub(crate) fn targets(&self) -> TargetServers {
+    pub(crate) fn targets(&self) -> EndpointTargetServers {
         self.targets.borrow().clone()
     }
 
     /// Subscribes to changes of the endpoint's target servers.
-    pub(crate) fn subscribe(&self) -> watch::Receiver<TargetServers> {
+    pub(crate) fn subscribe(&self) -> watch::Receiver<EndpointTargetServers> {
         self.targets.subscribe()
     }
 
     /// The next target in round-robin order; none if there is no target.
-    pub(crate) fn pick(&self, targets: &TargetServers) -> Option<SocketAddr> {
+    pub(crate) fn pick(&self, targets: &EndpointTargetServers) -> Option<SocketAddr> {
         let turn = self.turn.fetch_add(1, Ordering::Relaxed);
         let at = turn.checked_rem(targets.addresses.len())?;
         targets.addresses.get(at).copied()
     }
 
     /// Sets the endpoint's targets, and cuts the connections of an older epoch or to a removed target. Returns how many were cut.
-    pub(crate) fn set(&self, targets: TargetServers) -> usize {
+    pub(crate) fn set(&self, targets: EndpointTargetServers) -> usize {
         let mut members = self.members.lock().expect("no holder of the lock panics");
         let mut cut = 0;
         self.targets.send_if_modified(|held| {
@@ -111,12 +114,12 @@ impl EndpointConnections {
     }
 
     /// The cluster's nodes, as reported to clients.
-    pub(crate) fn cluster(&self) -> Option<ClusterConfiguration> {
+    pub(crate) fn cluster(&self) -> Option<CacheClusterTopology> {
         let cluster = self.cluster.lock();
         cluster.expect("no holder of the lock panics").clone()
     }
 
-    pub(crate) fn set_cluster(&self, cluster: Option<ClusterConfiguration>) {
+    pub(crate) fn set_cluster(&self, cluster: Option<CacheClusterTopology>) {
         *self.cluster.lock().expect("no holder of the lock panics") = cluster;
     }
 

@@ -18,11 +18,13 @@ use std::time::Duration;
 
 use quorate_base::{Backoff, Epoch};
 use quorate_control::EndpointProtocol;
-use quorate_steering::{SocketOwner, Steering, TcpConnection, connections, cut, find_listener};
+use quorate_steering::{
+    BpfSteeringProgram, LocalTcpSocket, ServerSocketOwner, connections, cut, find_listener,
+};
 use tokio::sync::watch;
 
-use crate::relay::endpoint_connections::TargetServers;
-use crate::relay::state::EndpointState;
+use crate::relay::endpoint_connections::EndpointTargetServers;
+use crate::relay::state::RelayEndpointState;
 
 /// For probing a target that does not accept clients.
 const PROBE_BACKOFF: Backoff = Backoff::from_millis(20, 1_000);
@@ -31,7 +33,7 @@ const TAKEN: Duration = Duration::from_millis(50);
 
 /// Has the kernel steer an endpoint's connections straight to its database, until the endpoint is removed. The relay must keep
 /// listening on its address.
-pub(crate) async fn steer(line: &EndpointState) {
+pub(crate) async fn steer(line: &RelayEndpointState) {
     let at = line.at.on(line.shared.config.address);
     let Some(steering) = &line.shared.steering else {
         return;
@@ -53,14 +55,14 @@ pub(crate) async fn steer(line: &EndpointState) {
 }
 
 struct EndpointSteerer<'s> {
-    steering: &'s Steering,
+    steering: &'s BpfSteeringProgram,
     at: SocketAddr,
     /// The database servers to which the kernel has steered connections, since such connections were last cut.
     steered: BTreeSet<(Epoch, SocketAddr)>,
 }
 
 impl EndpointSteerer<'_> {
-    async fn follow(&mut self, line: &EndpointState) {
+    async fn follow(&mut self, line: &RelayEndpointState) {
         let mut targets = line.slot.subscribe();
         loop {
             let held = targets.borrow_and_update().clone();
@@ -87,9 +89,9 @@ impl EndpointSteerer<'_> {
     /// if the endpoint was removed.
     async fn wait_for_change(
         &self,
-        line: &EndpointState,
+        line: &RelayEndpointState,
         is_steered: bool,
-        targets: &mut watch::Receiver<TargetServers>,
+        targets: &mut watch::Receiver<EndpointTargetServers>,
     ) -> bool {
         loop {
             tokio::select! {
@@ -107,7 +109,7 @@ impl EndpointSteerer<'_> {
 
     /// Has the kernel steer connections to the database server as soon as that accepts clients. Returns false if they must go
     /// through the relay.
-    async fn steer(&mut self, line: &EndpointState, held: &TargetServers) -> bool {
+    async fn steer(&mut self, line: &RelayEndpointState, held: &EndpointTargetServers) -> bool {
         let &[target] = held.addresses.as_slice() else {
             return false;
         };
@@ -142,7 +144,7 @@ impl EndpointSteerer<'_> {
         }
     }
 
-    fn give_up(&self, line: &EndpointState, error: &io::Error) {
+    fn give_up(&self, line: &RelayEndpointState, error: &io::Error) {
         tracing::debug!(endpoint = %line.id, at = %self.at, %error, "connections are relayed for now");
     }
 
@@ -153,7 +155,7 @@ impl EndpointSteerer<'_> {
     }
 
     /// Cuts the connections that reached a server without the relay.
-    async fn cut(&mut self, line: &EndpointState) {
+    async fn cut(&mut self, line: &RelayEndpointState) {
         self.steered.clear();
         let at = self.at;
         let ended = tokio::task::spawn_blocking(move || cut_steered(at)).await;
@@ -187,15 +189,15 @@ fn cut_steered(at: SocketAddr) -> io::Result<u64> {
 
 /// Cuts the connections to `at` that engines hold, and the unaccepted ones in `waited`. Returns the number cut, and the remaining
 /// unaccepted connections.
-fn cut_those(at: SocketAddr, waited: &[TcpConnection]) -> io::Result<(u64, Vec<TcpConnection>)> {
-    let own = SocketOwner::User(nix::unistd::geteuid().as_raw());
+fn cut_those(at: SocketAddr, waited: &[LocalTcpSocket]) -> io::Result<(u64, Vec<LocalTcpSocket>)> {
+    let own = ServerSocketOwner::User(nix::unistd::geteuid().as_raw());
     let mut count = 0;
     let mut waiting = Vec::new();
     for connection in connections(at)? {
         if connection.owner == own {
             continue;
         }
-        if connection.owner == SocketOwner::Nobody && !waited.contains(&connection) {
+        if connection.owner == ServerSocketOwner::Nobody && !waited.contains(&connection) {
             waiting.push(connection);
             continue;
         }

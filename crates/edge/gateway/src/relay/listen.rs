@@ -16,7 +16,7 @@ use crate::relay::connection::relay_connection;
 use crate::relay::kernel_steering::steer;
 use crate::relay::ports::{bind, bind_floating};
 use crate::relay::source_filter::ConnectionAddresses;
-use crate::relay::state::EndpointState;
+use crate::relay::state::RelayEndpointState;
 use crate::relay::stats::add;
 
 /// Backoff after `accept` fails, as when file descriptors run out.
@@ -30,7 +30,7 @@ const FILES_OF_TERMINATED: usize = 1;
 
 /// Accepts an endpoint's connections until the endpoint is removed. `reserved` is the listener that was bound when its port was
 /// reserved.
-pub(crate) async fn listen(line: Arc<EndpointState>, reserved: Option<StdListener>) {
+pub(crate) async fn listen(line: Arc<RelayEndpointState>, reserved: Option<StdListener>) {
     let reserved = reserved.and_then(|held| TcpListener::from_std(held).ok());
     let listener = match reserved {
         Some(listener) => listener,
@@ -54,7 +54,7 @@ pub(crate) async fn listen(line: Arc<EndpointState>, reserved: Option<StdListene
     );
 }
 
-async fn take_all(line: &Arc<EndpointState>, listener: &TcpListener) {
+async fn take_all(line: &Arc<RelayEndpointState>, listener: &TcpListener) {
     loop {
         match listener.accept().await {
             Ok((client, peer)) => {
@@ -77,7 +77,7 @@ async fn take_all(line: &Arc<EndpointState>, listener: &TcpListener) {
 const WARN_AFTER_TRIES: u32 = 3;
 
 /// Binds the endpoint's address, retrying with backoff while it is in use.
-async fn bind_with_retries(line: &EndpointState) -> TcpListener {
+async fn bind_with_retries(line: &RelayEndpointState) -> TcpListener {
     let config = &line.shared.config;
     let mut backoff = Backoff::new(BIND_PAUSE, Duration::from_millis(config.bind_pause_max_ms));
     let mut tries = 0_u32;
@@ -111,7 +111,11 @@ async fn bind_with_retries(line: &EndpointState) -> TcpListener {
 }
 
 /// Moves an accepted connection to one of the relay threads.
-fn hand_over(line: &Arc<EndpointState>, client: TcpStream, peer: SocketAddr) -> io::Result<()> {
+fn hand_over(
+    line: &Arc<RelayEndpointState>,
+    client: TcpStream,
+    peer: SocketAddr,
+) -> io::Result<()> {
     let shared = &line.shared;
     let config = &shared.config;
     let ends = ConnectionAddresses {
@@ -185,7 +189,7 @@ fn refusal(protocol: EndpointProtocol) -> &'static [u8] {
 /// A guard that counts a client's connection to an endpoint as open, until it is dropped.
 struct OpenConnectionGuard {
     files: usize,
-    line: Arc<EndpointState>,
+    line: Arc<RelayEndpointState>,
     _place: OwnedSemaphorePermit,
 }
 

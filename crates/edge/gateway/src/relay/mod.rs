@@ -1,7 +1,7 @@
 //! Database endpoints: each has a listener, whose connections are relayed to the server that the catalog names.
 //!
 //! ```text
-//! endpoint records ──► follow ──► Slot (target, epoch) ──cut──► connections of older epochs
+//! endpoint records ──►  sync  ──► slot (target, epoch) ──cut──► connections of older epochs
 //!                                  │
 //! client ──► listener ──► peek ────┴─ connect (waits, bounded) ──► pump ⇄ database
 //! ```
@@ -16,7 +16,6 @@
 //! - A port stays bound from its reservation or its record's appearance until the record goes.
 //! - No wait for a target is longer than `RelayConfig::wait_ms`.
 
-mod cancel;
 mod catalog_sync;
 mod config;
 mod connection;
@@ -27,7 +26,8 @@ mod kernel_steering;
 mod listen;
 mod local_endpoints;
 mod ports;
-mod readiness;
+mod postgres_cancel;
+mod postgres_readiness;
 mod source_filter;
 mod state;
 mod stats;
@@ -36,10 +36,10 @@ mod threads;
 #[cfg(test)]
 mod tests;
 
-pub use cancel::CancelHandler;
 pub use config::RelayConfig;
-pub(crate) use dns_zones::{DnsTarget, DnsZones, name_server};
+pub(crate) use dns_zones::{DnsRecordTarget, DnsZonesSnapshot, name_server};
 pub use local_endpoints::LocalEndpointServer;
 pub use ports::bind_floating;
+pub use postgres_cancel::PostgresCancelHandler;
 pub use state::Relay;
-pub use stats::{EndpointReport, RelayStats, RelayStatsSnapshot};
+pub use stats::{EndpointRelayStatus, RelayStats, RelayStatsSnapshot};

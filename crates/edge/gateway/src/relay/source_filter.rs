@@ -13,18 +13,18 @@ use tokio::task::AbortHandle;
 
 use crate::relay::config::RelayConfig;
 
-type EndpointRestrictions = BTreeMap<EndpointAddress, SourceRestriction>;
+type EndpointSourceRestrictions = BTreeMap<EndpointAddress, SourceRestriction>;
 
 /// The sources that a region's endpoints admit, and the clients that were admitted.
 #[derive(Default)]
-pub(crate) struct SourceFilter {
-    state: Mutex<SourceFilterState>,
+pub(crate) struct SecurityGroupFilter {
+    state: Mutex<SecurityGroupFilterState>,
     firewall: Mutex<Firewall>,
 }
 
 #[derive(Default)]
-struct SourceFilterState {
-    restrictions: EndpointRestrictions,
+struct SecurityGroupFilterState {
+    restrictions: EndpointSourceRestrictions,
     /// Whether the kernel enforces `restrictions` too.
     is_in_kernel: bool,
     clients: HashMap<u64, (ConnectionAddresses, AbortHandle)>,
@@ -44,7 +44,7 @@ pub(crate) struct ConnectionAddresses {
 impl ConnectionAddresses {
     fn refused_by<'a>(
         &self,
-        restrictions: &'a EndpointRestrictions,
+        restrictions: &'a EndpointSourceRestrictions,
     ) -> Option<&'a SourceRestriction> {
         let restriction = restrictions.get(&self.at);
         restriction.filter(|it| !it.admits(self.peer, self.local))
@@ -52,16 +52,16 @@ impl ConnectionAddresses {
 }
 
 /// A client's registration with the filter, removed when dropped.
-pub(crate) struct FilterRegistration(Arc<SourceFilter>, u64);
+pub(crate) struct SourceFilterRegistration(Arc<SecurityGroupFilter>, u64);
 
-impl Drop for FilterRegistration {
+impl Drop for SourceFilterRegistration {
     fn drop(&mut self) {
         self.0.state().clients.remove(&self.1);
     }
 }
 
-impl SourceFilter {
-    fn state(&self) -> MutexGuard<'_, SourceFilterState> {
+impl SecurityGroupFilter {
+    fn state(&self) -> MutexGuard<'_, SecurityGroupFilterState> {
         self.state.lock().expect("no holder of the lock panics")
     }
 
@@ -87,7 +87,7 @@ impl SourceFilter {
         self: &Arc<Self>,
         client: ConnectionAddresses,
         task: AbortHandle,
-    ) -> Option<FilterRegistration> {
+    ) -> Option<SourceFilterRegistration> {
         let mut state = self.state();
         if client.refused_by(&state.restrictions).is_some() {
             return None;
@@ -95,7 +95,7 @@ impl SourceFilter {
         state.next += 1;
         let number = state.next;
         state.clients.insert(number, (client, task));
-        Some(FilterRegistration(self.clone(), number))
+        Some(SourceFilterRegistration(self.clone(), number))
     }
 
     /// Whether connections to an endpoint would be checked if they bypassed the relay.
@@ -107,7 +107,7 @@ impl SourceFilter {
     /// Sets the restrictions, and ends the connections that they do not admit. Returns whether they have changed.
     pub(crate) async fn restrict(
         self: &Arc<Self>,
-        restrictions: EndpointRestrictions,
+        restrictions: EndpointSourceRestrictions,
         config: &RelayConfig,
     ) -> bool {
         if self.state().restrictions == restrictions {

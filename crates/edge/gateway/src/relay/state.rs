@@ -12,19 +12,19 @@ use quorate_base::RegionName;
 use quorate_control::{
     EndpointAddress, EndpointAllocator, EndpointProtocol, View, configuration_alias, endpoint_name,
 };
-use quorate_steering::Steering;
+use quorate_steering::BpfSteeringProgram;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::local_endpoints::LocalEndpointServer;
-use crate::relay::cancel::CancelHandler;
 use crate::relay::config::RelayConfig;
-use crate::relay::dns_zones::{DnsZones, RegionDnsInputs};
+use crate::relay::dns_zones::{DnsZonesSnapshot, RegionDnsInputs};
 use crate::relay::endpoint_connections::EndpointConnections;
 use crate::relay::ports::{FLOATING_RESERVATION, PortReservations};
-use crate::relay::source_filter::SourceFilter;
-use crate::relay::stats::{EndpointReport, RelayStats, RelayStatsSnapshot};
+use crate::relay::postgres_cancel::PostgresCancelHandler;
+use crate::relay::source_filter::SecurityGroupFilter;
+use crate::relay::stats::{EndpointRelayStatus, RelayStats, RelayStatsSnapshot};
 use crate::relay::threads::RelayThreads;
 
 /// The capacity of the channel that reports client connections to an endpoint without a server. A lost report is repeated.
@@ -39,13 +39,13 @@ pub(crate) struct RelayState {
     pub(crate) lanes: RelayThreads,
     /// The Tokio runtime on which the relay was started. It runs listeners and cancel requests.
     pub(crate) control: Handle,
-    pub(crate) cancels: Option<Arc<dyn CancelHandler>>,
+    pub(crate) cancels: Option<Arc<dyn PostgresCancelHandler>>,
     /// The kernel's connection steering; none if it is unsupported or disabled.
-    pub(crate) steering: Option<Steering>,
+    pub(crate) steering: Option<BpfSteeringProgram>,
     pub(super) reservations: PortReservations,
     terminator: Mutex<Option<Arc<dyn LocalEndpointServer>>>,
-    lines: Mutex<BTreeMap<(RegionName, String), Arc<EndpointState>>>,
-    regions: Mutex<BTreeMap<RegionName, (Arc<SourceFilter>, RegionDnsInputs)>>,
+    lines: Mutex<BTreeMap<(RegionName, String), Arc<RelayEndpointState>>>,
+    regions: Mutex<BTreeMap<RegionName, (Arc<SecurityGroupFilter>, RegionDnsInputs)>>,
     /// A counter that is incremented whenever an endpoint is added, removed or moved, or its name leads elsewhere.
     pub(super) changes: watch::Sender<u64>,
     /// Broadcasts the endpoints at which a client is waiting because no database serves them.
@@ -56,7 +56,7 @@ pub(crate) struct RelayState {
 }
 
 /// The relay's state for one database endpoint.
-pub(crate) struct EndpointState {
+pub(crate) struct RelayEndpointState {
     pub(crate) region: RegionName,
     pub(crate) id: String,
     pub(crate) at: EndpointAddress,
@@ -68,11 +68,11 @@ pub(crate) struct EndpointState {
     /// Notified of each connection that reaches the relay, although the kernel should steer it straight to the database.
     pub(crate) wakeup: Notify,
     pub(crate) places: Arc<Semaphore>,
-    pub(crate) filter: Arc<SourceFilter>,
+    pub(crate) filter: Arc<SecurityGroupFilter>,
     pub(crate) shared: Arc<RelayState>,
 }
 
-impl EndpointState {
+impl RelayEndpointState {
     fn names(&self) -> impl Iterator<Item = String> {
         let alias = self.slot.cluster().and(configuration_alias(&self.id));
         let ids = [self.id.clone()].into_iter().chain(alias);
@@ -97,7 +97,7 @@ impl Relay {
     /// Outside of a tokio runtime.
     pub fn start(
         config: RelayConfig,
-        cancels: Option<Arc<dyn CancelHandler>>,
+        cancels: Option<Arc<dyn PostgresCancelHandler>>,
         shutdown: CancellationToken,
     ) -> io::Result<Relay> {
         let invalid = |why| io::Error::new(io::ErrorKind::InvalidInput, why);
@@ -163,9 +163,9 @@ impl Relay {
     }
 
     /// The names that the gateway's DNS server answers for.
-    pub(crate) fn zones(&self) -> DnsZones {
+    pub(crate) fn zones(&self) -> DnsZonesSnapshot {
         let own = self.shared.config.address;
-        let mut zones = DnsZones::default();
+        let mut zones = DnsZonesSnapshot::default();
         let lines: Vec<_> = self.shared.lines().values().cloned().collect();
         for (region, (_, names)) in self.shared.regions().iter() {
             names.add_own(&mut zones, region, own);
@@ -270,11 +270,11 @@ impl Relay {
 
     /// The current state of each endpoint, ordered by region and id.
     #[must_use]
-    pub fn endpoints(&self) -> Vec<EndpointReport> {
+    pub fn endpoints(&self) -> Vec<EndpointRelayStatus> {
         let lines = self.shared.lines();
-        let report = |line: &Arc<EndpointState>| {
+        let report = |line: &Arc<RelayEndpointState>| {
             let targets = line.slot.targets();
-            EndpointReport {
+            EndpointRelayStatus {
                 region: line.region.clone(),
                 id: line.id.clone(),
                 address: line.at.on(self.shared.config.address),
@@ -288,8 +288,8 @@ impl Relay {
     }
 }
 
-fn steering() -> Option<Steering> {
-    let started = Steering::start();
+fn steering() -> Option<BpfSteeringProgram> {
+    let started = BpfSteeringProgram::start();
     if let Err(error) = &started {
         tracing::info!(%error, "all connections are relayed: the kernel does not hand them over");
     }
@@ -326,13 +326,14 @@ impl RelayState {
 
     pub(super) fn lines(
         &self,
-    ) -> std::sync::MutexGuard<'_, BTreeMap<(RegionName, String), Arc<EndpointState>>> {
+    ) -> std::sync::MutexGuard<'_, BTreeMap<(RegionName, String), Arc<RelayEndpointState>>> {
         self.lines.lock().expect("no holder of the lock panics")
     }
 
     pub(super) fn regions(
         &self,
-    ) -> std::sync::MutexGuard<'_, BTreeMap<RegionName, (Arc<SourceFilter>, RegionDnsInputs)>> {
+    ) -> std::sync::MutexGuard<'_, BTreeMap<RegionName, (Arc<SecurityGroupFilter>, RegionDnsInputs)>>
+    {
         self.regions.lock().expect("no holder of the lock panics")
     }
 }

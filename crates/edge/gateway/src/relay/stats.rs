@@ -67,7 +67,7 @@ pub(crate) fn add(counter: &AtomicU64) {
 
 /// The relay's status report for one endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EndpointReport {
+pub struct EndpointRelayStatus {
     /// The region whose catalog has the endpoint's record.
     pub region: RegionName,
     /// The endpoint's id in its region's catalog.

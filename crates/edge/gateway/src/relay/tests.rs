@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use quorate_base::{Epoch, RegionName};
 use quorate_control::{
-    BoxedFuture, Catalog, ClusterConfiguration, Endpoint, EndpointAllocator, EndpointProtocol, Txn,
+    BoxedFuture, CacheClusterTopology, Catalog, Endpoint, EndpointAllocator, EndpointProtocol, Txn,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -18,8 +18,8 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::readiness::GREETING;
-use super::{CancelHandler, Relay, RelayConfig, RelayStatsSnapshot};
+use super::postgres_readiness::GREETING;
+use super::{PostgresCancelHandler, Relay, RelayConfig, RelayStatsSnapshot};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 const ID: &str = "rds:orders";
@@ -38,7 +38,7 @@ type DeliveredCancel = (String, RegionName, SocketAddr, Vec<u8>);
 
 struct RecordingCancelHandler(mpsc::UnboundedSender<DeliveredCancel>);
 
-impl CancelHandler for RecordingCancelHandler {
+impl PostgresCancelHandler for RecordingCancelHandler {
     fn deliver<'a>(
         &'a self,
         endpoint_id: &'a str,
@@ -72,7 +72,7 @@ fn own_block() -> u16 {
 
 fn world(
     change: impl FnOnce(&mut RelayConfig),
-    cancels: Option<Arc<dyn CancelHandler>>,
+    cancels: Option<Arc<dyn PostgresCancelHandler>>,
 ) -> RelayFixture {
     let held = own_block();
     let first = held + 1;
@@ -453,7 +453,7 @@ async fn a_configuration_endpoint_lists_the_nodes_and_relays_other_commands() {
             targets: vec![at],
             epoch: Epoch(1),
             protocol: EndpointProtocol::Memcached,
-            cluster: Some(ClusterConfiguration {
+            cluster: Some(CacheClusterTopology {
                 version,
                 nodes: vec![at],
                 names: Vec::new(),

@@ -4,11 +4,11 @@ use std::net::IpAddr;
 
 use anyhow::ensure;
 
-use super::Config;
+use super::InstallationConfig;
 
 pub(crate) const OWN_ADDRESSES_MAX: usize = 1_024;
 
-impl Config {
+impl InstallationConfig {
     /// Validates the settings. Call it again after applying command-line overrides.
     pub fn validate(&self) -> anyhow::Result<()> {
         self.forward

@@ -15,7 +15,7 @@ pub(crate) const RELEASED: &[u8] = include_bytes!("../../fixtures/catalog-copy-1
 pub(crate) const NAME: &str = "catalog/us-east-1/0000002a/000000000009";
 
 /// A fixed test key. Key 1 decrypts the catalog backup fixture, and key 2 is that region's previous key.
-pub(crate) fn fake_key(number: u8) -> Key {
+pub(crate) fn fake_key(number: u8) -> EncryptionKey {
     format!("quorate-key-1.{number:064}").parse().unwrap()
 }
 
@@ -36,7 +36,11 @@ pub(crate) async fn archive_with(bytes: &'static [u8]) -> (TempDir, Archive) {
     (folder, archive)
 }
 
-async fn store(archive: &Archive, history: CatalogTimeline, catalog: CatalogDraft) -> ObjectName {
+async fn store(
+    archive: &Archive,
+    history: CatalogTimeline,
+    catalog: CatalogWorkingCopy,
+) -> ObjectName {
     let region = "us-east-1".parse().unwrap();
     let name = name_of(&region, &history).unwrap();
     let bytes = CatalogBackup::encode(region, &history, catalog).unwrap();
@@ -102,18 +106,18 @@ async fn secrets_are_only_in_the_encrypted_part_and_are_left_out_without_a_key()
         assert!(
             copy.backups()
                 .unwrap()
-                .changes_since(&CatalogDraft::default())
+                .changes_since(&CatalogWorkingCopy::default())
                 .is_empty()
         );
-        catalog.discard::<ArchiveEncryption>(ArchiveEncryption::ID);
+        catalog.discard::<ArchiveKeysRecord>(ArchiveKeysRecord::ID);
     }
 }
 
 #[tokio::test]
 async fn a_damaged_copy_gives_way_to_the_one_before_but_never_to_another_history() {
     let (folder, archive) = archive_with(RELEASED).await;
-    store(&archive, history(7, 1), CatalogDraft::default()).await;
-    let tenth = store(&archive, history(42, 10), CatalogDraft::default()).await;
+    store(&archive, history(7, 1), CatalogWorkingCopy::default()).await;
+    let tenth = store(&archive, history(42, 10), CatalogWorkingCopy::default()).await;
     for (expected, next) in [([11, 110], tenth.as_str()), ([11, 99], NAME)] {
         let copies = CatalogBackup::newest(&archive).await.unwrap();
         assert_eq!(Vec::from_iter(copies.iter().map(|it| it.token)), expected);
@@ -126,7 +130,7 @@ async fn a_damaged_copy_gives_way_to_the_one_before_but_never_to_another_history
 #[tokio::test]
 async fn a_copy_of_a_newer_release_does_not_give_way_to_an_older_one() {
     let (_folder, archive) = archive_with(b"QCAT\x02").await;
-    store(&archive, history(42, 8), CatalogDraft::default()).await;
+    store(&archive, history(42, 8), CatalogWorkingCopy::default()).await;
     let why = CatalogBackup::newest(&archive).await.err().unwrap();
     assert!(why.to_string().contains("newer release"), "{why}");
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use quorate_base::RegionName;
-use quorate_installation::config::Config;
-use quorate_installation::delivery_targets::DeliveryTargets;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::delivery_targets::ConfiguredReceivers;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 
 use super::{
     DoctorFinding, archive, clocks, confinement, disk, engines, kernel, ports, privileges,
@@ -14,7 +14,7 @@ use super::{
 use crate::status::{RegionStatus, region_status};
 
 /// Checks this host, and the regions that it belongs to.
-pub async fn examine(layout: &DataFolder, config: &Config) -> Vec<DoctorFinding> {
+pub async fn examine(layout: &DataFolder, config: &InstallationConfig) -> Vec<DoctorFinding> {
     let running = layout.running().filter(|running| running.is_alive());
     let mut findings = engines::engines(layout, config);
     findings.extend([
@@ -56,9 +56,9 @@ pub async fn examine(layout: &DataFolder, config: &Config) -> Vec<DoctorFinding>
 async fn of_region(
     layout: &DataFolder,
     name: &RegionName,
-    receivers: Option<&DeliveryTargets>,
+    receivers: Option<&ConfiguredReceivers>,
 ) -> anyhow::Result<Vec<DoctorFinding>> {
-    let region = GatewayRegion::follow(layout, name)?;
+    let region = GatewayRegionClients::follow(layout, name)?;
     let status = region_status(
         name,
         &region.remote,
@@ -102,7 +102,7 @@ fn copies(status: &RegionStatus) -> DoctorFinding {
     DoctorFinding::warning("region", lacks.join(" "), remedy)
 }
 
-fn undelivered(status: &RegionStatus, receivers: &DeliveryTargets) -> Option<DoctorFinding> {
+fn undelivered(status: &RegionStatus, receivers: &ConfiguredReceivers) -> Option<DoctorFinding> {
     let names = Vec::from_iter(status.undelivered(receivers).into_keys());
     (!names.is_empty()).then(|| {
         DoctorFinding::warning(

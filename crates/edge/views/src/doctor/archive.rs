@@ -5,10 +5,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use quorate_archive::ArchiveConfig;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
-use quorate_recovery::{ArchiveKeyState, key_state};
+use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_recovery::{ArchiveKeyPresence, key_state};
 
 use crate::doctor::DoctorFinding;
 
@@ -21,7 +21,7 @@ fn device_of(path: &Path) -> Option<u64> {
 /// archive.
 pub(super) fn place(
     layout: &DataFolder,
-    config: &Config,
+    config: &InstallationConfig,
     has_node_alone: bool,
 ) -> Option<DoctorFinding> {
     const CHECK: &str = "archive";
@@ -55,7 +55,7 @@ pub(super) fn place(
 
 pub(super) async fn key(
     layout: &DataFolder,
-    region: &GatewayRegion,
+    region: &GatewayRegionClients,
 ) -> anyhow::Result<DoctorFinding> {
     const CHECK: &str = "archive key";
     const REMEDY: &str =
@@ -64,18 +64,18 @@ pub(super) async fn key(
     let name = region.name();
     let file = path.display();
     Ok(match key_state(layout, &region.remote.catalog()).await? {
-        ArchiveKeyState::None => DoctorFinding::warning(
+        ArchiveKeyPresence::None => DoctorFinding::warning(
             CHECK,
             format!("{name} has no key, so it cannot come back from its archive."),
             REMEDY,
         ),
-        ArchiveKeyState::Differs => {
+        ArchiveKeyPresence::Differs => {
             DoctorFinding::warning(CHECK, format!("{file} is not the key of {name}."), REMEDY)
         }
-        ArchiveKeyState::Here => {
+        ArchiveKeyPresence::Here => {
             DoctorFinding::ok(CHECK, format!("It is {file}. Keep a copy elsewhere."))
         }
-        ArchiveKeyState::Elsewhere => DoctorFinding::ok(
+        ArchiveKeyPresence::Elsewhere => DoctorFinding::ok(
             CHECK,
             format!("{name} has one, which is not in this folder."),
         ),

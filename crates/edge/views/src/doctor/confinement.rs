@@ -1,10 +1,10 @@
 //! Checks of how engines are kept apart, and whether their files can be encrypted.
 
 use quorate_engines::SandboxMechanisms;
-use quorate_engines::fscrypt::{FolderEncryption, encryption_of};
-use quorate_engines::supervisor::SupervisorProgram;
+use quorate_engines::fscrypt::{FolderEncryptionState, encryption_of};
+use quorate_engines::guard::EngineGuardProgram;
 use quorate_folders::REMEDY;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 
 use super::DoctorFinding;
@@ -25,7 +25,7 @@ pub(super) fn confinement(layout: &DataFolder) -> DoctorFinding {
     let noted = notes.filter_map(|note| serde_json::from_slice::<SandboxMechanisms>(&note).ok());
     let weakest = noted.max_by_key(|mechanisms| mechanisms.gaps().len());
     let mechanisms =
-        match weakest.map_or_else(|| SandboxMechanisms::probe(&SupervisorProgram::own()), Ok) {
+        match weakest.map_or_else(|| SandboxMechanisms::probe(&EngineGuardProgram::own()), Ok) {
             Ok(mechanisms) => mechanisms,
             Err(error) => {
                 return DoctorFinding::problem(
@@ -58,16 +58,18 @@ pub(super) fn confinement(layout: &DataFolder) -> DoctorFinding {
 
 /// Checks whether the file system can encrypt engines' files. It warns only if the configuration requires that, since nodes warn
 /// of each unencrypted resource.
-pub(super) fn encryption(layout: &DataFolder, config: &Config) -> DoctorFinding {
+pub(super) fn encryption(layout: &DataFolder, config: &InstallationConfig) -> DoctorFinding {
     const CHECK: &str = "engine files";
     let lack = match encryption_of(nearest_existing(layout.root())) {
-        Ok(FolderEncryption::Plain | FolderEncryption::Encrypted) => {
+        Ok(FolderEncryptionState::Plain | FolderEncryptionState::Encrypted) => {
             return DoctorFinding::ok(
                 CHECK,
                 "The file system encrypts those of encrypted resources.",
             );
         }
-        Ok(FolderEncryption::Unsupported) => String::from("The file system cannot encrypt them."),
+        Ok(FolderEncryptionState::Unsupported) => {
+            String::from("The file system cannot encrypt them.")
+        }
         Err(error) => format!("It is unknown whether the file system can encrypt them: {error}."),
     };
     match config.require_sealed_storage {

@@ -3,7 +3,7 @@
 use quorate_engines::{
     AddedEngineVersion, EngineError, EngineVersionStore, RedisFlavour, find_memcached, find_redis,
 };
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_mysql::{Flavour, find_mysql};
 use quorate_postgres::find_postgres;
@@ -12,7 +12,7 @@ use quorate_volume_fs::fuse::{MountUnsupportedReason, supported};
 use super::DoctorFinding;
 
 /// A database engine, as `quorate doctor` reports it.
-struct CheckedEngine {
+struct EngineAvailability {
     title: &'static str,
     /// The engine's name in `quorate engine list`.
     name: &'static str,
@@ -22,7 +22,7 @@ struct CheckedEngine {
     own: Result<Vec<String>, EngineError>,
 }
 
-impl CheckedEngine {
+impl EngineAvailability {
     fn versions(&self, added: &[AddedEngineVersion]) -> Vec<String> {
         let added = added.iter().filter(|one| one.engine == self.name);
         let own = self.own.iter().flatten().cloned();
@@ -32,7 +32,11 @@ impl CheckedEngine {
 
     /// Checks whether this engine is installed on the host. `twin` is a compatible engine that Quorate runs in its place if it is
     /// not.
-    fn finding(&self, twin: Option<&CheckedEngine>, added: &[AddedEngineVersion]) -> DoctorFinding {
+    fn finding(
+        &self,
+        twin: Option<&EngineAvailability>,
+        added: &[AddedEngineVersion],
+    ) -> DoctorFinding {
         let (title, (package, image)) = (self.title, self.sources);
         let versions = self.versions(added);
         if !versions.is_empty() {
@@ -63,8 +67,8 @@ impl CheckedEngine {
 }
 
 /// Checks that each engine is installed, and whether CPU and memory limits can be enforced.
-pub fn engines(layout: &DataFolder, config: &Config) -> Vec<DoctorFinding> {
-    let engine = |title, name, sources, own| CheckedEngine {
+pub fn engines(layout: &DataFolder, config: &InstallationConfig) -> Vec<DoctorFinding> {
+    let engine = |title, name, sources, own| EngineAvailability {
         title,
         name,
         sources,

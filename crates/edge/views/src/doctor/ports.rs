@@ -3,9 +3,9 @@
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 
-use quorate_installation::config::Config;
-use quorate_installation::health::check_health;
-use quorate_installation::layout::RunningProcess;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::layout::RunningProcessRecord;
+use quorate_installation::unsigned_client::check_health;
 
 use super::DoctorFinding;
 
@@ -13,7 +13,10 @@ use super::DoctorFinding;
 const USUAL_PORTS: [u16; 4] = [5432, 3306, 6379, 11211];
 
 /// Checks that the gateway's ports are free, unless a gateway is already running on them.
-pub(super) async fn ports(config: &Config, running: Option<&RunningProcess>) -> Vec<DoctorFinding> {
+pub(super) async fn ports(
+    config: &InstallationConfig,
+    running: Option<&RunningProcessRecord>,
+) -> Vec<DoctorFinding> {
     let Some(running) = running else {
         if check_health(config.api).await.is_ok() {
             let found = format!(
@@ -65,13 +68,13 @@ fn without_names(why: String) -> DoctorFinding {
     )
 }
 
-fn endpoints(config: &Config) -> DoctorFinding {
+fn endpoints(config: &InstallationConfig) -> DoctorFinding {
     const CHECK: &str = "endpoints";
     let address = config.endpoint_address;
     if let Err(error) = TcpListener::bind((address, 0)) {
         // With the default API address this may be a node-only host, whose configuration names another host's gateway. So only
         // warn.
-        if config.api == Config::default().api {
+        if config.api == InstallationConfig::default().api {
             let found = format!(
                 "This host lacks the address {address}, so it can run a node but no gateway."
             );

@@ -5,8 +5,8 @@ use std::path::Path;
 use nix::sys::resource::{Resource, getrlimit};
 use nix::unistd::{AccessFlags, Uid, access};
 
-use quorate_engines::{EngineAccount, EngineError};
-use quorate_installation::config::Config;
+use quorate_engines::{EngineError, EngineOsAccount};
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 
 use super::DoctorFinding;
@@ -42,14 +42,14 @@ pub(super) fn data_folder(layout: &DataFolder) -> DoctorFinding {
     }
 }
 
-pub(super) fn account(layout: &DataFolder, config: &Config) -> DoctorFinding {
+pub(super) fn account(layout: &DataFolder, config: &InstallationConfig) -> DoctorFinding {
     const CHECK: &str = "rights";
     if !Uid::effective().is_root() {
         let found = "Engines run as this user. The gateway relays their connections; as root it hands them over directly.";
         return DoctorFinding::ok(CHECK, found);
     }
     let name = &config.engine_account;
-    let account = EngineAccount::planned(name);
+    let account = EngineOsAccount::planned(name);
     match account.and_then(|account| account.can_reach(&layout.root().join("regions"))) {
         Ok(()) => DoctorFinding::ok(
             CHECK,

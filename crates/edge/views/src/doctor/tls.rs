@@ -1,15 +1,18 @@
 //! The checks of `quorate doctor` on the API's TLS: plain HTTP beyond loopback, and the certificate that the operator supplies.
 
 use quorate_base::UnixMillis;
-use quorate_installation::config::Config;
-use quorate_installation::layout::RunningProcess;
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::layout::RunningProcessRecord;
 use quorate_installation::tls::CertificateFiles;
 
 use super::DoctorFinding;
 
 const WARN_BEFORE_MS: u64 = 14 * 86_400_000;
 
-pub(super) fn tls(config: &Config, running: Option<&RunningProcess>) -> Vec<DoctorFinding> {
+pub(super) fn tls(
+    config: &InstallationConfig,
+    running: Option<&RunningProcessRecord>,
+) -> Vec<DoctorFinding> {
     let offer = running.map_or_else(|| config.tls_offer(), |running| running.tls.clone());
     let mut findings = vec![match offer.warning() {
         Some((risk, remedy)) => DoctorFinding::warning("TLS", risk, remedy),

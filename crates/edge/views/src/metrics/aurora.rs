@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use quorate_base::RegionName;
 
 use crate::metrics::family;
-use crate::status::{ClusterVolume, RegionStatus, SegmentHealthState, VolumeLogStatus};
+use crate::status::{ClusterVolumeStatus, RegionStatus, SegmentHealthState, VolumeLogStatus};
 
 /// The maximum number of Aurora segments on the metrics page. Those that lag furthest are listed first.
 const SEGMENTS_MAX: usize = 1_000;
@@ -69,7 +69,7 @@ const LOG_FAMILIES: [(&str, &str, &str, VolumeMetricFn); 8] = [
 
 /// Appends all of Aurora's metric families to the page.
 pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) {
-    let volumes: Vec<(String, &ClusterVolume)> = regions
+    let volumes: Vec<(String, &ClusterVolumeStatus)> = regions
         .values()
         .flat_map(|region| {
             region
@@ -81,11 +81,11 @@ pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, RegionS
     volume_families(page, &volumes);
 }
 
-fn labels(region: &RegionName, volume: &ClusterVolume) -> String {
+fn labels(region: &RegionName, volume: &ClusterVolumeStatus) -> String {
     format!("region=\"{region}\",cluster=\"{}\"", volume.cluster)
 }
 
-fn volume_families(page: &mut String, volumes: &[(String, &ClusterVolume)]) {
+fn volume_families(page: &mut String, volumes: &[(String, &ClusterVolumeStatus)]) {
     for (name, help, kind, pick) in LOG_FAMILIES {
         let values = volumes
             .iter()
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn a_volume_reports_its_log_and_each_segment_that_answers() {
-        let volume = ClusterVolume {
+        let volume = ClusterVolumeStatus {
             cluster: "books".into(),
             resource_id: "cluster-X".into(),
             epoch: Epoch(3),

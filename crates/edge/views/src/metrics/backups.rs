@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, StoredRecord, View};
-use quorate_dynamodb::model::{Backup, BackupKind, BackupState};
+use quorate_dynamodb::model::{BackupState, TableBackupOrigin, TableBackupRecord};
 use quorate_rds::clusters::backup as cluster_backup;
-use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot};
+use quorate_rds::clusters::model::{Cluster, ClusterContinuousBackup, ClusterSnapshot};
 use quorate_rds::decide::backup::{automated_of, restorable_to};
-use quorate_rds::model::{Instance, InstanceBackup, Snapshot, cluster_named};
+use quorate_rds::model::{Instance, InstanceContinuousBackup, Snapshot, cluster_named};
 
 use crate::metrics::resources::is_at_rest;
 
@@ -28,9 +28,9 @@ pub(super) fn backups(view: &View, now: UnixMillis) -> Result<BackupHealthMap, C
     let mut all = BackupHealthMap::new();
     of_instances(view, now, &mut all)?;
     of_clusters(view, now, &mut all)?;
-    for StoredRecord { record, .. } in view.list::<Backup>()? {
-        let goes_on =
-            record.state == BackupState::Open && matches!(record.kind, BackupKind::Continuous(_));
+    for StoredRecord { record, .. } in view.list::<TableBackupRecord>()? {
+        let goes_on = record.state == BackupState::Open
+            && matches!(record.kind, TableBackupOrigin::Continuous(_));
         if goes_on || record.trouble.is_some() {
             let health = all.entry(("table", record.table_name.clone())).or_default();
             health.latest = health.latest.or(goes_on.then(|| record.window(now).1));
@@ -51,7 +51,7 @@ fn of_instances(
         if days == 0 || record.source.is_some() || is_at_rest(record.status.as_str()) {
             continue;
         }
-        let log = view.read::<InstanceBackup>(&record.resource_id)?;
+        let log = view.read::<InstanceContinuousBackup>(&record.resource_id)?;
         let log = log.map(|log| log.record).unwrap_or_default();
         let own = automated_of(&snapshots, &record.resource_id);
         let last = restorable_to(&log, &own, days, now).pop();
@@ -79,7 +79,7 @@ fn of_clusters(
         if record.writer.is_none() || is_at_rest(&record.status.to_string()) {
             continue;
         }
-        let log = view.read::<ClusterBackup>(&record.resource_id)?;
+        let log = view.read::<ClusterContinuousBackup>(&record.resource_id)?;
         let log = log.map(|log| log.record);
         let last = cluster_backup::restorable_to(&record, log.as_ref(), &snapshots, now).pop();
         let health = BackupHealth {

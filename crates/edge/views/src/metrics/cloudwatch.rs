@@ -11,13 +11,13 @@ use quorate_cloudwatch::has_fast_alarms;
 use quorate_control::RemoteCatalog;
 use quorate_dynamodb::model::TableRecord;
 use quorate_dynamodb::status_report::TableStatusCollector;
-use quorate_metrics::{Metric, MetricBatch, MetricRecorder, MetricSubject, SampleSummary};
+use quorate_metrics::{MetricBatch, MetricIdentity, MetricRecorder, MetricSubject, SampleSummary};
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::events::ResourceOwner;
+use quorate_rds::events::RegionAccount;
 use quorate_rds_agent::metric_subjects;
 
 use crate::metrics::redundancy_events::RedundancyMonitor;
-use crate::status::{ClusterVolume, PAUSED, RegionStatus, ResourceStatus, region_status};
+use crate::status::{ClusterVolumeStatus, MemberStatusRow, PAUSED, RegionStatus, region_status};
 
 /// The time between two samples while an alarm has a period below a minute.
 const FAST_S: u64 = 5;
@@ -25,12 +25,12 @@ const FAST_S: u64 = 5;
 const VOLUME_BYTES_MAX: u64 = 128 << 40;
 
 #[derive(Default)]
-struct StatusMetrics(BTreeMap<(Metric, &'static str), SampleSummary>);
+struct StatusMetricSamples(BTreeMap<(MetricIdentity, &'static str), SampleSummary>);
 
 /// Records replication lags and storage sizes as CloudWatch metrics, until the future is dropped. Every gateway does so, but each
 /// sample counts only once.
 pub async fn record_status(
-    owner: ResourceOwner,
+    owner: RegionAccount,
     remote: Arc<RemoteCatalog>,
     surveyor: TableStatusCollector,
     recorder: MetricRecorder,
@@ -66,7 +66,7 @@ pub async fn record_status(
                         .into_iter()
                         .map(|it| it.id),
                 );
-                StatusMetrics::of(&status, &replicas)
+                StatusMetricSamples::of(&status, &replicas)
                     .0
                     .into_iter()
                     .for_each(|((metric, unit), samples)| {
@@ -84,9 +84,9 @@ pub async fn record_status(
     }
 }
 
-impl StatusMetrics {
-    fn of(status: &RegionStatus, replica_clusters: &[String]) -> StatusMetrics {
-        let mut figures = StatusMetrics::default();
+impl StatusMetricSamples {
+    fn of(status: &RegionStatus, replica_clusters: &[String]) -> StatusMetricSamples {
+        let mut figures = StatusMetricSamples::default();
         for member in status
             .resources
             .iter()
@@ -134,7 +134,7 @@ impl StatusMetrics {
         figures
     }
 
-    fn of_member(&mut self, member: &ResourceStatus, is_of_replica: bool) {
+    fn of_member(&mut self, member: &MemberStatusRow, is_of_replica: bool) {
         let cluster = matches!(member.role, "writer" | "reader")
             .then_some((member.resource.as_str(), member.role == "writer"));
         let subjects = metric_subjects(&member.id, cluster);
@@ -188,7 +188,7 @@ impl StatusMetrics {
 }
 
 /// A volume's used size: the sum of the largest segment of each protection group.
-fn used_bytes(volume: &ClusterVolume) -> Option<u64> {
+fn used_bytes(volume: &ClusterVolumeStatus) -> Option<u64> {
     volume
         .groups
         .iter()
@@ -211,7 +211,7 @@ pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, MetricB
             "# HELP {name} The {statistic} of a CloudWatch metric's last minute.\n# TYPE {name} gauge"
         );
         for (region, batch) in regions {
-            for (Metric { of, name: metric }, series) in &batch.0 {
+            for (MetricIdentity { of, name: metric }, series) in &batch.0 {
                 let (sum, count) = series.points.values().fold((0.0, 0.0), |all, samples| {
                     (all.0 + samples.sum, all.1 + samples.count)
                 });

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_control::{Lease, NodeSession};
+use quorate_control::{NodeLeaseHandle, NodeSession};
 
 const KEY: &str = "node/disk";
 const RETIRED_KEY: &str = "node/retired";
@@ -27,7 +27,7 @@ impl NodeDiskUsage {
 }
 
 /// Periodically reports the disk usage of `folder` in the node's session, until the future is dropped.
-pub async fn report_disk(folder: PathBuf, lease: Lease) {
+pub async fn report_disk(folder: PathBuf, lease: NodeLeaseHandle) {
     loop {
         let report = match nix::sys::statvfs::statvfs(&folder) {
             Ok(found) => Some(NodeDiskUsage {
@@ -46,7 +46,7 @@ pub async fn report_disk(folder: PathBuf, lease: Lease) {
 }
 
 /// Reports in the node's session how many retired copies its disk holds.
-pub fn report_retired(lease: &Lease, count: usize) {
+pub fn report_retired(lease: &NodeLeaseHandle, count: usize) {
     lease.observe(RETIRED_KEY, Some(count.to_string().into_bytes()));
 }
 

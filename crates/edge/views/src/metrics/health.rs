@@ -9,7 +9,7 @@ use quorate_network::REFUSALS_KEY;
 
 use crate::metrics::backups::backups;
 use crate::metrics::disks::{NodeDiskUsage, damaged_copies, retired_copies};
-use crate::metrics::resources::ResourceHealth;
+use crate::metrics::resources::ResourceMemberHealth;
 use crate::metrics::{family, kind_of};
 use crate::status::RegionStatus;
 
@@ -71,19 +71,19 @@ const NODE_REFUSALS: MetricFamily = (
 );
 
 /// One region's health samples, each with its metric family, its labels other than the region, and its value.
-pub(super) struct HealthSamples(Vec<(MetricFamily, String, u64)>);
+pub(super) struct HealthGaugeSamples(Vec<(MetricFamily, String, u64)>);
 
-impl HealthSamples {
+impl HealthGaugeSamples {
     /// The samples for a region whose catalog does not respond.
-    pub(super) fn unanswered() -> HealthSamples {
-        HealthSamples(vec![(CATALOG_UP, String::new(), 0)])
+    pub(super) fn unanswered() -> HealthGaugeSamples {
+        HealthGaugeSamples(vec![(CATALOG_UP, String::new(), 0)])
     }
 
     pub(super) async fn gather(
         status: &RegionStatus,
         remote: &std::sync::Arc<RemoteCatalog>,
-    ) -> Result<HealthSamples, CatalogError> {
-        let mut samples = HealthSamples(vec![(CATALOG_UP, String::new(), 1)]);
+    ) -> Result<HealthGaugeSamples, CatalogError> {
+        let mut samples = HealthGaugeSamples(vec![(CATALOG_UP, String::new(), 1)]);
         for session in remote.sessions().await?.sessions {
             let labels = format!(",node=\"{}\"", session.node);
             let disk = NodeDiskUsage::of(&session);
@@ -109,7 +109,7 @@ impl HealthSamples {
         }
         let catalog = remote.catalog();
         let now = UnixMillis::now();
-        for resource in ResourceHealth::all(status, catalog.view())? {
+        for resource in ResourceMemberHealth::all(status, catalog.view())? {
             if !resource.is_at_rest() {
                 let copies = (resource.copies(), resource.copies_ready());
                 let labels = labels(resource.kind, &resource.id);
@@ -170,7 +170,7 @@ fn labels(kind: &str, id: &str) -> String {
 }
 
 /// Appends all health metric families to the page.
-pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, HealthSamples>) {
+pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, HealthGaugeSamples>) {
     for wanted @ (name, help) in [
         CATALOG_UP,
         TAKES_WRITES,

@@ -10,12 +10,12 @@ use quorate_control::{Catalog, CatalogError, Record, Txn, View};
 use quorate_dynamodb::model::PartitionRecord;
 use quorate_elasticache::model::Cache;
 use quorate_metrics::{MetricRecorder, MetricSubject, SampleSummary};
-use quorate_rds::events::{ResourceOwner, cluster_event, instance_event};
+use quorate_rds::events::{RegionAccount, cluster_event, instance_event};
 use quorate_rds::model::EventCategory;
 use serde::{Deserialize, Serialize};
 
 use crate::metrics::backups::{BackupHealthMap, backups};
-use crate::metrics::resources::ResourceHealth;
+use crate::metrics::resources::ResourceMemberHealth;
 use crate::status::RegionStatus;
 
 const OVERDUE_MINUTES: u64 = 60;
@@ -23,16 +23,16 @@ const OVERDUE_MINUTES: u64 = 60;
 /// Records that an event was emitted for a loss of redundancy or of backups. Id in the catalog: `KIND/RESOURCE/copies` or
 /// `KIND/RESOURCE/backup`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct ReportedDegradation {}
+struct DegradationEventRecord {}
 
-impl Record for ReportedDegradation {
+impl Record for DegradationEventRecord {
     const TABLE: &'static str = "region/lost-protection";
     const VERSION: u32 = 1;
 }
 
 pub(super) struct RedundancyMonitor {
     pub(super) catalog: Catalog,
-    pub(super) owner: ResourceOwner,
+    pub(super) owner: RegionAccount,
     pub(super) recorder: MetricRecorder,
     /// The losses of redundancy or backups that the last poll saw. One seen by a single poll is not reported, since it may be
     /// only a restart.
@@ -47,11 +47,11 @@ impl RedundancyMonitor {
         self.record_tables(view, status, &backups)?;
         let before = std::mem::take(&mut self.seen);
         let mut reported = BTreeMap::from_iter(
-            view.list::<ReportedDegradation>()?
+            view.list::<DegradationEventRecord>()?
                 .into_iter()
                 .map(|it| (it.id.clone(), it)),
         );
-        for resource in ResourceHealth::all(status, view)?
+        for resource in ResourceMemberHealth::all(status, view)?
             .iter()
             .filter(|it| !it.is_at_rest())
         {
@@ -81,7 +81,7 @@ impl RedundancyMonitor {
                 self.seen.extend(is_lost.then(|| id.clone()));
                 let txn = match reported.remove(&id) {
                     None if is_lost && before.contains(&id) => self.with_event(
-                        Txn::new().insert(&id, &ReportedDegradation {}),
+                        Txn::new().insert(&id, &DegradationEventRecord {}),
                         resource,
                         &format!("{begins}: {detail}"),
                         EventCategory::Failure,
@@ -114,7 +114,7 @@ impl RedundancyMonitor {
     fn with_event(
         &self,
         txn: Txn,
-        resource: &ResourceHealth,
+        resource: &ResourceMemberHealth,
         message: &str,
         category: EventCategory,
     ) -> Result<Txn, CatalogError> {

@@ -7,7 +7,7 @@ use quorate_rds::model::{Instance, cluster_named};
 use quorate_volume::protocol::WRITE_QUORUM;
 
 use crate::status::{
-    ClusterStatus, ClusterVolume, PAUSED, RegionStatus, ResourceStatus, SegmentHealthState,
+    ClusterStatus, ClusterVolumeStatus, MemberStatusRow, PAUSED, RegionStatus, SegmentHealthState,
 };
 
 /// The API statuses in which a DB instance, cluster or cache is not expected to run.
@@ -24,7 +24,7 @@ const AT_REST: [&str; 9] = [
 ];
 
 /// A DB instance, cluster or cache with the status of its members, for the metrics page.
-pub struct ResourceHealth {
+pub struct ResourceMemberHealth {
     /// The resource's kind: `db-instance`, `db-cluster` or `cache`.
     pub kind: &'static str,
     /// The identifier of the DB instance, cluster or cache.
@@ -32,15 +32,18 @@ pub struct ResourceHealth {
     /// The status of the DB instance, cluster or cache, as its AWS API reports it.
     pub status: String,
     /// The status of each of the resource's copies: primaries, standbys and replicas.
-    pub members: Vec<ResourceStatus>,
+    pub members: Vec<MemberStatusRow>,
     /// Whether the catalog has a writer in service; none for a resource that has no writer by design.
     is_serving: Option<bool>,
-    volume: Option<ClusterVolume>,
+    volume: Option<ClusterVolumeStatus>,
 }
 
-impl ResourceHealth {
+impl ResourceMemberHealth {
     /// Lists a region's DB instances, clusters and caches.
-    pub fn all(region: &RegionStatus, view: &View) -> Result<Vec<ResourceHealth>, CatalogError> {
+    pub fn all(
+        region: &RegionStatus,
+        view: &View,
+    ) -> Result<Vec<ResourceMemberHealth>, CatalogError> {
         let instances = view.list::<Instance>()?;
         let caches = view.list::<Cache>()?;
         let alone = instances.iter().filter(|i| cluster_named(&i.id).is_none());
@@ -56,14 +59,15 @@ impl ResourceHealth {
     }
 
     /// The resource's primaries: one, or one for each shard of a cache.
-    pub fn writers(&self) -> impl Iterator<Item = &ResourceStatus> {
+    pub fn writers(&self) -> impl Iterator<Item = &MemberStatusRow> {
         let members = self.members.iter();
         members.filter(|member| matches!(member.role, "primary" | "writer"))
     }
 
     /// Whether the resource accepts writes, according to the catalog and the nodes. No test write is made.
     pub fn takes_writes(&self) -> Option<bool> {
-        let leads = |m: &ResourceStatus| matches!(m.engine.as_deref(), Some("leading" | "writing"));
+        let leads =
+            |m: &MemberStatusRow| matches!(m.engine.as_deref(), Some("leading" | "writing"));
         let mut groups = self.volume.iter().flat_map(|volume| &volume.groups);
         let has_quorum = groups.all(|group| {
             let there = group
@@ -97,13 +101,13 @@ pub(super) fn is_at_rest(status: &str) -> bool {
 }
 
 /// Whether a member could take over at once; none for a writer, and for a read replica of RDS, which never takes over.
-pub(super) fn is_in_sync(member: &ResourceStatus) -> Option<bool> {
+pub(super) fn is_in_sync(member: &MemberStatusRow) -> Option<bool> {
     let takes_over = matches!(member.role, "standby" | "reader")
         || (member.role, member.kind) == ("replica", "cache-node");
     (takes_over && member.state != PAUSED).then(|| member.in_sync && runs(member))
 }
 
-fn runs(member: &ResourceStatus) -> bool {
+fn runs(member: &MemberStatusRow) -> bool {
     let engine = member.engine.as_deref();
     matches!(
         engine,
@@ -111,11 +115,11 @@ fn runs(member: &ResourceStatus) -> bool {
     )
 }
 
-fn is_ready(member: &ResourceStatus) -> bool {
+fn is_ready(member: &MemberStatusRow) -> bool {
     member.state == PAUSED || is_in_sync(member).unwrap_or_else(|| runs(member))
 }
 
-fn rows(region: &RegionStatus, is_own: impl Fn(&ResourceStatus) -> bool) -> Vec<ResourceStatus> {
+fn rows(region: &RegionStatus, is_own: impl Fn(&MemberStatusRow) -> bool) -> Vec<MemberStatusRow> {
     let own = region.resources.iter().filter(|row| is_own(row));
     own.cloned().collect()
 }
@@ -123,9 +127,9 @@ fn rows(region: &RegionStatus, is_own: impl Fn(&ResourceStatus) -> bool) -> Vec<
 fn of_instance(
     region: &RegionStatus,
     StoredRecord { id, record, .. }: &StoredRecord<Instance>,
-) -> ResourceHealth {
+) -> ResourceMemberHealth {
     let is_serving = record.topology.is_serving();
-    ResourceHealth {
+    ResourceMemberHealth {
         kind: "db-instance",
         id: id.clone(),
         status: record.status.to_string(),
@@ -135,11 +139,11 @@ fn of_instance(
     }
 }
 
-fn of_cluster(region: &RegionStatus, cluster: &ClusterStatus) -> ResourceHealth {
+fn of_cluster(region: &RegionStatus, cluster: &ClusterStatus) -> ResourceMemberHealth {
     let ids = || cluster.writer.iter().chain(&cluster.readers);
-    let is_own = |row: &ResourceStatus| row.kind != "cache-node" && ids().any(|id| *id == row.id);
+    let is_own = |row: &MemberStatusRow| row.kind != "cache-node" && ids().any(|id| *id == row.id);
     let volume = region.volumes.iter().find(|v| v.cluster == cluster.id);
-    ResourceHealth {
+    ResourceMemberHealth {
         kind: "db-cluster",
         id: cluster.id.clone(),
         status: cluster.status.clone(),
@@ -152,15 +156,15 @@ fn of_cluster(region: &RegionStatus, cluster: &ClusterStatus) -> ResourceHealth 
 fn of_cache(
     region: &RegionStatus,
     StoredRecord { id, record, .. }: &StoredRecord<Cache>,
-) -> ResourceHealth {
+) -> ResourceMemberHealth {
     // Match members by endpoint, since an id prefix could also match another cache's members.
-    let is_own = |row: &ResourceStatus| {
+    let is_own = |row: &MemberStatusRow| {
         let shards = record.topology.shards.values();
         let mut endpoints = shards.flat_map(|s| s.members.values()).map(|m| &m.endpoint);
         let at = (row.endpoint_host, row.endpoint_port);
         row.kind == "cache-node" && endpoints.any(|e| (e.host, e.port) == at)
     };
-    ResourceHealth {
+    ResourceMemberHealth {
         kind: "cache",
         id: id.clone(),
         status: record.status.of_group().to_owned(),

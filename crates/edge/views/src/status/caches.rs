@@ -3,17 +3,17 @@
 use quorate_base::NodeId;
 use quorate_control::{NodeSession, StoredRecord};
 use quorate_elasticache::model::{
-    Cache, CacheKind, EngineState, MemberNumber, MemberReport, NodeSentinels, SentinelReport,
-    Shard, ShardMember, ShardNumber, WATCH_KEY,
+    Cache, CacheKind, HostSentinelsReport, MemberNumber, MemberReport, NodeSentinelAddresses,
+    ReportedEngineState, Shard, ShardMember, ShardNumber, WATCH_KEY,
 };
 
-use super::region::{ResourceStatus, SentinelStatus, word};
+use super::region::{MemberStatusRow, NodeSentinelStatus, word};
 
 /// The members of a cache.
 pub(super) fn members<'a>(
     stored: &StoredRecord<Cache>,
     session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
-) -> Vec<ResourceStatus> {
+) -> Vec<MemberStatusRow> {
     let mut rows = Vec::new();
     for (shard_number, shard) in &stored.record.topology.shards {
         let reports: Vec<(MemberNumber, &ShardMember, Option<MemberReport>)> = shard
@@ -55,7 +55,7 @@ fn row(
     member: &ShardMember,
     report: Option<&MemberReport>,
     written: Option<u64>,
-) -> ResourceStatus {
+) -> MemberStatusRow {
     let cache = &stored.record;
     let leads = shard.primary == Some(number);
     let id = match cache.kind {
@@ -66,13 +66,13 @@ fn row(
         }
         CacheKind::ReplicationGroup => format!("{}-{:03}", stored.id, number.0),
     };
-    let follows = report.filter(|report| report.engine == EngineState::Following);
+    let follows = report.filter(|report| report.engine == ReportedEngineState::Following);
     let linked = follows.and_then(|report| report.link).is_some_and(|l| l.up);
     // In a cache without `Durability=sync`, replication is asynchronous, and any connected replica may take over.
     let may_take_over =
         cache.settings.durable().is_none() || shard.in_sync.replicas.contains(&number);
     let lag = follows.and_then(|report| Some(written?.saturating_sub(report.offset)));
-    ResourceStatus {
+    MemberStatusRow {
         id,
         resource: stored.id.clone(),
         shard: Some(shard_number.0),
@@ -104,16 +104,16 @@ fn row(
 
 /// Builds the status row of one node's Redis Sentinels, from their record and the node's last report.
 pub(super) fn sentinel<'a>(
-    stored: &StoredRecord<NodeSentinels>,
+    stored: &StoredRecord<NodeSentinelAddresses>,
     session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
-) -> Option<SentinelStatus> {
+) -> Option<NodeSentinelStatus> {
     let node: NodeId = stored.id.parse().ok()?;
     let observed = session(&node)
         .filter(|session| session.alive)
         .and_then(|session| session.observed.get(WATCH_KEY));
-    let report: Option<SentinelReport> =
+    let report: Option<HostSentinelsReport> =
         observed.and_then(|bytes| serde_json::from_slice(bytes).ok());
-    Some(SentinelStatus {
+    Some(NodeSentinelStatus {
         zone: node.zone(),
         node,
         address: stored.record.plain,

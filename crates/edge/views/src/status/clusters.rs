@@ -9,7 +9,7 @@ use quorate_control::{NodeSession, StoredRecord};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember};
 use quorate_rds::model::KmsKeyLock;
 
-use super::region::{ResourceStatus, engine_word, word};
+use super::region::{MemberStatusRow, engine_word, word};
 
 /// The state of an Aurora Serverless instance that is paused until a client connects.
 pub(crate) const PAUSED: &str = "paused";
@@ -66,7 +66,7 @@ pub(super) fn cluster(stored: &StoredRecord<Cluster>) -> ClusterStatus {
 pub(super) fn members<'a>(
     stored: &StoredRecord<Cluster>,
     session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
-) -> Vec<ResourceStatus> {
+) -> Vec<MemberStatusRow> {
     let cluster = &stored.record;
     let row = |(id, member): (&String, &ClusterMember)| row(stored, id, member, session);
     cluster.members.iter().map(row).collect()
@@ -86,7 +86,7 @@ fn row<'a>(
     id: &str,
     member: &ClusterMember,
     session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
-) -> ResourceStatus {
+) -> MemberStatusRow {
     let report = report(member, session);
     let session = member.node.as_ref().and_then(session);
     let cluster = &stored.record;
@@ -97,7 +97,7 @@ fn row<'a>(
     } else {
         AuroraEngineState::Reading
     };
-    ResourceStatus {
+    MemberStatusRow {
         id: id.to_owned(),
         resource: stored.id.clone(),
         shard: None,

@@ -5,26 +5,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_control::StoredRecord;
 use quorate_elasticache::model::{Cache, LogDestination};
-use quorate_installation::delivery_targets::{DeliveryDestination, DeliveryTargets};
+use quorate_installation::delivery_targets::{ConfiguredReceivers, DeliveryDestination};
 use quorate_rds::model::{EventSubscription, StoredOptions};
 
 use super::RegionStatus;
 
 /// A resource's settings that send events or logs, by their request parameters.
 #[derive(Debug, Clone, Default)]
-pub(super) struct DeliverySettings(Vec<(&'static str, DeliveryDestination)>);
+pub(super) struct ResourceDeliverySettings(Vec<(&'static str, DeliveryDestination)>);
 
-impl DeliverySettings {
+impl ResourceDeliverySettings {
     pub(super) fn of_database<'a>(
         settings: impl IntoIterator<Item = &'a StoredOptions>,
-    ) -> DeliverySettings {
+    ) -> ResourceDeliverySettings {
         let exports = settings.into_iter().any(|it| !it.log_exports.is_empty());
-        DeliverySettings(Vec::from_iter(
+        ResourceDeliverySettings(Vec::from_iter(
             exports.then_some(("EnableCloudwatchLogsExports", DeliveryDestination::Logs)),
         ))
     }
 
-    pub(super) fn of_cache(cache: &Cache) -> DeliverySettings {
+    pub(super) fn of_cache(cache: &Cache) -> ResourceDeliverySettings {
         let topic = cache.settings.active_topic().map(|arn| {
             (
                 "NotificationTopicArn",
@@ -38,27 +38,27 @@ impl DeliverySettings {
             };
             ("LogDeliveryConfigurations", destination)
         });
-        DeliverySettings(topic.into_iter().chain(logs).collect())
+        ResourceDeliverySettings(topic.into_iter().chain(logs).collect())
     }
 
     /// Lists the enabled RDS event subscriptions. Each has its label in `quorate status`, and the SNS topic to which it sends
     /// events.
     pub(super) fn of_subscriptions(
         all: &[StoredRecord<EventSubscription>],
-    ) -> Vec<(String, DeliverySettings)> {
+    ) -> Vec<(String, ResourceDeliverySettings)> {
         all.iter()
             .filter(|it| it.record.is_enabled)
             .map(|it| {
                 let topic = DeliveryDestination::Topic(it.record.topic.clone());
                 (
                     format!("event subscription {}", it.id),
-                    DeliverySettings(vec![("SnsTopicArn", topic)]),
+                    ResourceDeliverySettings(vec![("SnsTopicArn", topic)]),
                 )
             })
             .collect()
     }
 
-    fn without_receiver(&self, receivers: &DeliveryTargets) -> impl Iterator<Item = String> {
+    fn without_receiver(&self, receivers: &ConfiguredReceivers) -> impl Iterator<Item = String> {
         self.0
             .iter()
             .filter(|(_, destination)| !receivers.reach(destination))
@@ -68,7 +68,10 @@ impl DeliverySettings {
 
 impl RegionStatus {
     /// For each resource, the settings whose events or logs cannot be delivered to any of these webhooks and forwarded services.
-    pub fn undelivered(&self, receivers: &DeliveryTargets) -> BTreeMap<String, BTreeSet<String>> {
+    pub fn undelivered(
+        &self,
+        receivers: &ConfiguredReceivers,
+    ) -> BTreeMap<String, BTreeSet<String>> {
         let resources = self.outlines.iter().map(|it| (&it.id, &it.deliveries));
         let subscriptions = self.subscriptions.iter().map(|(name, it)| (name, it));
         let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
@@ -82,7 +85,7 @@ impl RegionStatus {
 
     /// Adds the [undelivered](Self::undelivered) settings to those without effect. The catalog cannot tell: webhooks and forwarded
     /// services are part of a gateway's own configuration.
-    pub fn mark_undelivered(&mut self, receivers: &DeliveryTargets) {
+    pub fn mark_undelivered(&mut self, receivers: &ConfiguredReceivers) {
         for (name, settings) in self.undelivered(receivers) {
             self.without_effect
                 .entry(name)

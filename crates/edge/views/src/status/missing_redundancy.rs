@@ -4,7 +4,7 @@ use quorate_base::NodeId;
 use quorate_dynamodb::status_report::TableStatusReport;
 use quorate_rds::model::KmsKeyLock;
 
-use super::{ClusterVolume, RegionStatus, ResourceStatus, SegmentHealthState};
+use super::{ClusterVolumeStatus, MemberStatusRow, RegionStatus, SegmentHealthState};
 
 /// The lag, in log entries, up to which a replica counts as caught up. Under load each is a few entries behind.
 const LAG_ENTRIES_MAX: u64 = 1_000;
@@ -54,7 +54,7 @@ impl RegionStatus {
     }
 }
 
-impl ResourceStatus {
+impl MemberStatusRow {
     /// Whether this member is a failover candidate, and so must be in sync. An RDS read replica is not.
     #[must_use]
     pub fn takes_over(&self) -> bool {
@@ -63,7 +63,7 @@ impl ResourceStatus {
     }
 }
 
-fn of_member(member: &ResourceStatus) -> Option<String> {
+fn of_member(member: &MemberStatusRow) -> Option<String> {
     if AT_REST.contains(&member.status.as_str()) {
         return None;
     }
@@ -81,7 +81,10 @@ fn of_member(member: &ResourceStatus) -> Option<String> {
     Some(format!("The {} of {} {lack}.", member.role, member.id))
 }
 
-fn of_volume(volume: &ClusterVolume, counts: &dyn Fn(Option<&NodeId>) -> bool) -> Option<String> {
+fn of_volume(
+    volume: &ClusterVolumeStatus,
+    counts: &dyn Fn(Option<&NodeId>) -> bool,
+) -> Option<String> {
     let unsound = volume
         .segments()
         .filter(|(_, segment)| {

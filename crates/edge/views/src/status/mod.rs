@@ -11,8 +11,8 @@ mod volumes;
 
 pub use clusters::ClusterStatus;
 pub(crate) use clusters::PAUSED;
-pub use region::{NodeStatus, RegionStatus, ResourceStatus, SentinelStatus, region_status};
+pub use region::{MemberStatusRow, NodeSentinelStatus, NodeStatus, RegionStatus, region_status};
 pub use volumes::{
-    ClusterVolume, ProtectionGroupStatus, SegmentHealthState, SegmentStatus, VolumeLogStatus,
+    ClusterVolumeStatus, ProtectionGroupStatus, SegmentHealthState, SegmentStatus, VolumeLogStatus,
     region_volumes,
 };

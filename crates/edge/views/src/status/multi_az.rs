@@ -1,10 +1,10 @@
 //! The status rows of Multi-AZ DB clusters, which the catalog stores as instance records.
 
 use quorate_control::StoredRecord;
-use quorate_rds::model::{Instance, MemberState, TopologyRole, cluster_named};
+use quorate_rds::model::{CopyLifecycleState, Instance, TopologyRole, cluster_named};
 
 use super::clusters::ClusterStatus;
-use super::region::ResourceStatus;
+use super::region::MemberStatusRow;
 
 /// The status row of a Multi-AZ DB cluster; none for a standalone instance.
 pub(super) fn cluster(stored: &StoredRecord<Instance>) -> Option<ClusterStatus> {
@@ -30,7 +30,7 @@ pub(super) fn cluster(stored: &StoredRecord<Instance>) -> Option<ClusterStatus> 
 }
 
 /// Relabels a Multi-AZ cluster member's status row as the DB instance that users see.
-pub(super) fn named(stored: &StoredRecord<Instance>, row: ResourceStatus) -> ResourceStatus {
+pub(super) fn named(stored: &StoredRecord<Instance>, row: MemberStatusRow) -> MemberStatusRow {
     let instance = &stored.record;
     let node = row.node.as_ref();
     let form = instance.cluster.as_ref();
@@ -43,13 +43,13 @@ pub(super) fn named(stored: &StoredRecord<Instance>, row: ResourceStatus) -> Res
     let topology = &instance.topology;
     let state = topology.members.get(node).map(|member| member.state);
     let is_silent = form.is_some_and(|form| form.silent.contains(node));
-    ResourceStatus {
+    MemberStatusRow {
         id: its.id.clone(),
         role: match topology.role_of(node) {
             Some(TopologyRole::Primary) => "writer",
             _ => "reader",
         },
-        in_sync: row.in_sync && state == Some(MemberState::Running) && !is_silent,
+        in_sync: row.in_sync && state == Some(CopyLifecycleState::Running) && !is_silent,
         endpoint_port: its.endpoint.port,
         endpoint_host: its.endpoint.host,
         ..row

@@ -7,8 +7,8 @@ use serde::Serialize;
 use quorate_base::{Epoch, NodeId, RegionName, ZoneName};
 use quorate_control::{NodeRecord, NodeSession, RemoteCatalog, StoredRecord};
 use quorate_dynamodb::status_report::{TableStatusCollector, TableStatusReport};
-use quorate_elasticache::model::{Cache, NodeSentinels, SentinelCacheView};
-use quorate_installation::network::EXPOSING_SERVICES;
+use quorate_elasticache::model::{Cache, NodeSentinelAddresses, SentinelCacheView};
+use quorate_installation::network_settings::EXPOSING_SERVICES;
 use quorate_network::NetworkStatus;
 use quorate_rds::blue_green::BlueGreenDeployment;
 use quorate_rds::clusters::model::{Cluster, VolumeRecord};
@@ -18,10 +18,10 @@ use quorate_rds::proxies::Proxy;
 
 use super::caches;
 use super::clusters::{self, ClusterStatus};
-use super::deliveries::DeliverySettings;
+use super::deliveries::ResourceDeliverySettings;
 use super::multi_az;
 use super::resource_summaries::{self, ResourceSummary};
-use super::volumes::{self, ClusterVolume};
+use super::volumes::{self, ClusterVolumeStatus};
 
 /// A snapshot of one region's status: its catalog leader, its nodes and its resources.
 #[derive(Debug, Clone, Serialize)]
@@ -35,7 +35,7 @@ pub struct RegionStatus {
     /// The status of each of the region's nodes.
     pub nodes: Vec<NodeStatus>,
     /// One row for each member of each resource.
-    pub resources: Vec<ResourceStatus>,
+    pub resources: Vec<MemberStatusRow>,
     /// DB clusters; their members are among the resources.
     pub clusters: Vec<ClusterStatus>,
     /// A summary of each resource, for the console.
@@ -45,12 +45,12 @@ pub struct RegionStatus {
     pub without_effect: BTreeMap<String, BTreeSet<String>>,
     /// The enabled event subscriptions, by name.
     #[serde(skip)]
-    pub(super) subscriptions: Vec<(String, DeliverySettings)>,
+    pub(super) subscriptions: Vec<(String, ResourceDeliverySettings)>,
     /// The volumes of clusters, which `volume show` prints.
     #[serde(skip)]
-    pub volumes: Vec<ClusterVolume>,
+    pub volumes: Vec<ClusterVolumeStatus>,
     /// The Sentinels that fail caches over, where there are any.
-    pub sentinels: Vec<SentinelStatus>,
+    pub sentinels: Vec<NodeSentinelStatus>,
     /// DynamoDB's tables with their partitions; empty if the nodes were not queried.
     pub tables: Vec<TableStatusReport>,
     /// Floating addresses, security groups, and the endpoints that lack protection.
@@ -80,7 +80,7 @@ pub struct NodeStatus {
 
 /// The Sentinels on one node.
 #[derive(Debug, Clone, Serialize)]
-pub struct SentinelStatus {
+pub struct NodeSentinelStatus {
     /// The node on which the Redis Sentinels run.
     pub node: NodeId,
     /// The Availability Zone of the Sentinels' node.
@@ -95,7 +95,7 @@ pub struct SentinelStatus {
 
 /// The status of one member of a DB instance, cluster or cache, such as a primary, standby or reader.
 #[derive(Debug, Clone, Serialize)]
-pub struct ResourceStatus {
+pub struct MemberStatusRow {
     /// The member's identifier.
     pub id: String,
     /// The instance, cluster or cache that it is a member of.
@@ -155,7 +155,7 @@ pub async fn region_status(
     let deployments = view.list::<BlueGreenDeployment>()?;
     let globals = view.list::<GlobalCluster>()?;
     let caches = view.list::<Cache>()?;
-    let sentinels = view.list::<NodeSentinels>()?;
+    let sentinels = view.list::<NodeSentinelAddresses>()?;
     let tables = match surveyor {
         Some(surveyor) => surveyor.survey().await?,
         None => Vec::new(),
@@ -198,7 +198,9 @@ pub async fn region_status(
             .collect(),
         without_effect: resource_summaries::without_effect(&outlines),
         outlines,
-        subscriptions: DeliverySettings::of_subscriptions(&view.list::<EventSubscription>()?),
+        subscriptions: ResourceDeliverySettings::of_subscriptions(
+            &view.list::<EventSubscription>()?,
+        ),
         volumes: volumes::of_clusters(&clusters, &stored_volumes, &sessions),
         clusters: clusters
             .iter()
@@ -235,7 +237,7 @@ fn node_status<'a>(
 fn members<'a>(
     stored: &StoredRecord<Instance>,
     session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
-) -> Vec<ResourceStatus> {
+) -> Vec<MemberStatusRow> {
     let instance = &stored.record;
     let topology = &instance.topology;
     let row = |node: &NodeId| {
@@ -249,7 +251,7 @@ fn members<'a>(
             TopologyRole::Primary => "primary",
             TopologyRole::Standby => "standby",
         };
-        let row = ResourceStatus {
+        let row = MemberStatusRow {
             id: stored.id.clone(),
             resource: reported_name(&stored.id).to_owned(),
             shard: None,

@@ -19,7 +19,7 @@ use quorate_rds_api::request_params::{
     AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS,
 };
 
-use super::deliveries::DeliverySettings;
+use super::deliveries::ResourceDeliverySettings;
 
 /// A DB instance, a DB cluster, a DB proxy, a blue/green deployment, a global cluster or a cache.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -41,7 +41,7 @@ pub struct ResourceSummary {
     /// Its settings and parameters, and those of its DB instances, that are stored but have no effect.
     pub(super) without_effect: BTreeSet<String>,
     #[serde(skip)]
-    pub(super) deliveries: DeliverySettings,
+    pub(super) deliveries: ResourceDeliverySettings,
 }
 
 impl ResourceSummary {
@@ -102,7 +102,7 @@ pub(super) fn of_instance(stored: &StoredRecord<Instance>) -> ResourceSummary {
                 .collect(),
             instance.parameters_applied.without_effect.keys(),
         ),
-        deliveries: DeliverySettings::of_database([&instance.settings.recorded]),
+        deliveries: ResourceDeliverySettings::of_database([&instance.settings.recorded]),
     }
 }
 
@@ -133,7 +133,7 @@ pub(super) fn of_cluster(stored: &StoredRecord<Cluster>) -> ResourceSummary {
                 .values()
                 .flat_map(|member| member.parameters_applied.without_effect.keys()),
         ),
-        deliveries: DeliverySettings::of_database(
+        deliveries: ResourceDeliverySettings::of_database(
             (cluster.members.values().map(|member| &member.recorded))
                 .chain([&cluster.settings.recorded]),
         ),
@@ -213,7 +213,7 @@ pub(super) fn of_cache(stored: &StoredRecord<Cache>) -> ResourceSummary {
             table.without_effect(&cache.settings),
             members.flat_map(|member| member.parameters.without_effect.keys()),
         ),
-        deliveries: DeliverySettings::of_cache(cache),
+        deliveries: ResourceDeliverySettings::of_cache(cache),
     }
 }
 

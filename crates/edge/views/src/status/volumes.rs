@@ -17,7 +17,7 @@ use quorate_volume::protocol::{GroupIndex, Lsn, MembershipEpoch, VolumeEpoch, WR
 
 /// A cluster's volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ClusterVolume {
+pub struct ClusterVolumeStatus {
     /// The cluster's identifier.
     pub cluster: String,
     /// The cluster's resource id, which names the volume.
@@ -148,7 +148,7 @@ impl SegmentHealthState {
     }
 }
 
-impl ClusterVolume {
+impl ClusterVolumeStatus {
     /// Every segment with its group.
     pub fn segments(&self) -> impl Iterator<Item = (GroupIndex, &SegmentStatus)> {
         let of_group = |group: &ProtectionGroupStatus| group.group;
@@ -198,7 +198,9 @@ impl From<VolumeWriterReport> for VolumeLogStatus {
 }
 
 /// The volumes of a region's clusters.
-pub async fn region_volumes(remote: &Arc<RemoteCatalog>) -> anyhow::Result<Vec<ClusterVolume>> {
+pub async fn region_volumes(
+    remote: &Arc<RemoteCatalog>,
+) -> anyhow::Result<Vec<ClusterVolumeStatus>> {
     let sessions = remote.sessions().await?;
     let catalog = remote.catalog();
     let clusters = catalog.list::<Cluster>().await?;
@@ -211,7 +213,7 @@ pub(super) fn of_clusters(
     clusters: &[StoredRecord<Cluster>],
     volumes: &[StoredRecord<VolumeRecord>],
     sessions: &NodeSessions,
-) -> Vec<ClusterVolume> {
+) -> Vec<ClusterVolumeStatus> {
     let volume_of = |cluster: &StoredRecord<Cluster>| {
         let found = volumes
             .iter()
@@ -231,7 +233,7 @@ fn survey(
     cluster: &Cluster,
     volume: &VolumeRecord,
     sessions: &NodeSessions,
-) -> ClusterVolume {
+) -> ClusterVolumeStatus {
     let reports = reports(&cluster.resource_id, sessions);
     // Ignore reports from an older epoch: a replaced writer may not know yet that it was replaced.
     let writers = reports
@@ -242,7 +244,7 @@ fn survey(
         .map(VolumeLogStatus::from);
     let vdl = log.map(|log| log.vdl);
     let groups = (0..).map(GroupIndex).zip(&volume.groups);
-    ClusterVolume {
+    ClusterVolumeStatus {
         cluster: id.to_owned(),
         resource_id: cluster.resource_id.clone(),
         epoch: cluster.epoch,

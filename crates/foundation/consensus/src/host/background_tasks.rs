@@ -7,17 +7,17 @@ use std::time::Duration;
 use openraft::error::{InitializeError, RaftError};
 use tokio::sync::Notify;
 
-use crate::group::GroupError;
-use crate::host::clock::BootTime;
+use crate::host::boot_clock::BootTime;
 use crate::host::config::POLL_EVERY;
-use crate::host::leader_watch::ElectionAction;
-use crate::host::peer_client::PeerClientPool;
+use crate::host::leader_failure_detector::ElectionAction;
+use crate::host::peer_client::PeerClientContext;
 use crate::host::poison::PoisonFlag;
 use crate::host::receive_snapshot::SnapshotReceiver;
 use crate::host::registry::GroupRegistry;
 use crate::host::replica::GroupReplica;
 use crate::host::types::LeaderId;
-use crate::types::{Voter, VoterId};
+use crate::single_group::GroupError;
+use crate::single_group_types::{VoterContact, VoterId};
 
 /// Time without an append after which a group's cached entries are given up.
 const COOL_AFTER: Duration = Duration::from_secs(5);
@@ -33,7 +33,7 @@ const HEARD_WITHIN: Duration = Duration::from_millis(500);
 const RUNS_FOR: Duration = Duration::from_secs(5);
 
 /// Periodically sends this Raft host's heartbeat to each peer host.
-pub(super) async fn send_heartbeats(hub: Arc<PeerClientPool>, every_ms: u64) {
+pub(super) async fn send_heartbeats(hub: Arc<PeerClientContext>, every_ms: u64) {
     let mut ticks = tokio::time::interval(Duration::from_millis(every_ms));
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
@@ -50,7 +50,7 @@ pub(super) async fn send_heartbeats(hub: Arc<PeerClientPool>, every_ms: u64) {
 }
 
 /// Periodically checks this host's Raft groups for a leader that is gone.
-pub(super) async fn poll(hub: Arc<PeerClientPool>, poison: Arc<PoisonFlag>) {
+pub(super) async fn poll(hub: Arc<PeerClientContext>, poison: Arc<PoisonFlag>) {
     let mut ticks = tokio::time::interval(POLL_EVERY);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut groups = 0;
@@ -105,7 +105,7 @@ pub(super) async fn poll(hub: Arc<PeerClientPool>, poison: Arc<PoisonFlag>) {
 }
 
 /// Periodically frees idle caches, unused peer clients and abandoned transfers.
-pub(super) async fn sweep(hub: Arc<PeerClientPool>, incoming: SnapshotReceiver) {
+pub(super) async fn sweep(hub: Arc<PeerClientContext>, incoming: SnapshotReceiver) {
     let mut ticks = tokio::time::interval(SWEEP_EVERY);
     loop {
         ticks.tick().await;
@@ -119,7 +119,7 @@ pub(super) async fn sweep(hub: Arc<PeerClientPool>, incoming: SnapshotReceiver) 
                 wanted.insert(id);
             }
             let origin = cell.origin.iter().flat_map(|origin| &origin.voters);
-            wanted.extend(origin.map(Voter::id));
+            wanted.extend(origin.map(VoterContact::id));
         }
         hub.keep_only(|id| wanted.contains(&id));
     }

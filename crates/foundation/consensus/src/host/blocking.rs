@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::host::clock::is_simulated;
+use crate::host::boot_clock::is_simulated;
 
 /// Runs blocking work on a blocking thread, or inline in the single-threaded simulation.
 pub(crate) async fn run<T: Send + 'static>(

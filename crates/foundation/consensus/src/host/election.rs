@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::host::clock::BootTime;
-use crate::types::VoterId;
+use crate::host::boot_clock::BootTime;
+use crate::single_group_types::VoterId;
 
 /// A replica's knowledge of its Raft group's leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum LeaderKnowledge {
+pub(crate) enum KnownLeaderState {
     /// This replica is the leader or is not a voter, so it never starts an election.
     NotMine,
     /// The group has had no leader since this instant.
@@ -35,18 +35,18 @@ pub(crate) struct ElectionTimeouts {
 
 /// Decides whether this replica starts an election. `sent_at` is when it last started one.
 pub(crate) fn decide_to_campaign(
-    seen: &LeaderKnowledge,
+    seen: &KnownLeaderState,
     sent_at: BootTime,
     patience: ElectionTimeouts,
     now: BootTime,
 ) -> bool {
     let past = |since: BootTime, wait: Duration| now.since(since.max(sent_at)) >= wait;
     match seen {
-        LeaderKnowledge::NotMine => false,
-        LeaderKnowledge::Nobody { since } | LeaderKnowledge::Leaving { since } => {
+        KnownLeaderState::NotMine => false,
+        KnownLeaderState::Nobody { since } | KnownLeaderState::Leaving { since } => {
             past(*since, patience.silence)
         }
-        LeaderKnowledge::Leader { heard, gone, .. } => {
+        KnownLeaderState::Leader { heard, gone, .. } => {
             past(*heard, patience.silence)
                 || gone.is_some_and(|since| past(since, patience.restart))
         }
@@ -66,8 +66,8 @@ mod tests {
         BootTime::default() + Duration::from_millis(ms)
     }
 
-    fn leader(heard: u64, gone: Option<u64>) -> LeaderKnowledge {
-        LeaderKnowledge::Leader {
+    fn leader(heard: u64, gone: Option<u64>) -> KnownLeaderState {
+        KnownLeaderState::Leader {
             leader: 2,
             heard: at(heard),
             gone: gone.map(at),
@@ -78,10 +78,10 @@ mod tests {
     fn a_replica_asks_for_votes_when_its_leader_is_gone() {
         let never = at(0);
         let cases = [
-            (LeaderKnowledge::NotMine, 50_000, false),
-            (LeaderKnowledge::Nobody { since: at(1_000) }, 1_999, false),
-            (LeaderKnowledge::Nobody { since: at(1_000) }, 2_000, true),
-            (LeaderKnowledge::Leaving { since: at(1_000) }, 2_000, true),
+            (KnownLeaderState::NotMine, 50_000, false),
+            (KnownLeaderState::Nobody { since: at(1_000) }, 1_999, false),
+            (KnownLeaderState::Nobody { since: at(1_000) }, 2_000, true),
+            (KnownLeaderState::Leaving { since: at(1_000) }, 2_000, true),
             (leader(1_000, None), 1_999, false),
             (leader(1_000, None), 2_000, true),
             (leader(1_000, Some(1_000)), 1_099, false),
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn a_replica_that_just_asked_waits_its_time_again() {
-        let seen = LeaderKnowledge::Nobody { since: at(0) };
+        let seen = KnownLeaderState::Nobody { since: at(0) };
         assert!(!decide_to_campaign(&seen, at(1_500), PATIENCE, at(2_400)));
         assert!(decide_to_campaign(&seen, at(1_500), PATIENCE, at(2_500)));
     }

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::types::VoterId;
+use crate::single_group_types::VoterId;
 
 /// The faults injected into one host.
 #[derive(Debug, Default)]

@@ -9,15 +9,15 @@ use openraft::error::{ClientWriteError, Fatal, RaftError};
 use openraft::{ChangeMembers, LogIdOptionExt};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::group::{GroupError, Leadership};
-use crate::host::clock::BootTime;
+use crate::host::boot_clock::BootTime;
 use crate::host::messages::{RaftRequest, RaftResponse};
 use crate::host::multi_raft::CAUGHT_UP_WITHIN;
 use crate::host::proposer::Proposal;
 use crate::host::read::ReadPermit;
 use crate::host::replica::GroupReplica;
 use crate::host::types::{GroupId, LogId};
-use crate::types::{Voter, VoterId};
+use crate::single_group::{GroupError, LeadershipStatus};
+use crate::single_group_types::{VoterContact, VoterId};
 
 /// Interval for polling the progress of a membership change.
 const CHANGE_PAUSE: Duration = Duration::from_millis(20);
@@ -35,28 +35,28 @@ pub struct GroupProgress {
 
 /// One replica of a group. Cheap to clone.
 #[derive(Clone)]
-pub struct HostedGroup {
+pub struct HostedGroupHandle {
     pub(crate) cell: Arc<GroupReplica>,
 }
 
 /// A handle to the pending result of a submitted Raft command.
 #[must_use]
-pub struct PendingCommand(oneshot::Receiver<Result<Vec<u8>, GroupError>>);
+pub struct CommandResultHandle(oneshot::Receiver<Result<Vec<u8>, GroupError>>);
 
-impl PendingCommand {
+impl CommandResultHandle {
     /// Waits for the state machine's response, without a timeout.
     ///
     /// # Errors
-    /// As `HostedGroup::propose`.
+    /// As `HostedGroupHandle::propose`.
     pub async fn answer(self) -> Result<Vec<u8>, GroupError> {
         let stopped = || GroupError::Unavailable(String::from("the replica stopped"));
         self.0.await.unwrap_or_else(|_| Err(stopped()))
     }
 }
 
-type WriteError = RaftError<VoterId, ClientWriteError<VoterId, Voter>>;
+type RaftClientWriteError = RaftError<VoterId, ClientWriteError<VoterId, VoterContact>>;
 
-fn write_error(e: WriteError) -> GroupError {
+fn write_error(e: RaftClientWriteError) -> GroupError {
     match e {
         RaftError::APIError(ClientWriteError::ForwardToLeader(to)) => {
             GroupError::NotLeader(to.leader_node)
@@ -70,7 +70,7 @@ fn late(timeout: Duration) -> GroupError {
     GroupError::Unavailable(format!("no quorum answered in {ms} ms"))
 }
 
-impl HostedGroup {
+impl HostedGroupHandle {
     /// The Raft group's id.
     #[must_use]
     pub fn id(&self) -> GroupId {
@@ -98,7 +98,7 @@ impl HostedGroup {
     ///
     /// # Errors
     /// The command was surely not accepted: `NotLeader`, or `Unavailable` when too many wait.
-    pub fn submit(&self, command: Vec<u8>) -> Result<PendingCommand, GroupError> {
+    pub fn submit(&self, command: Vec<u8>) -> Result<CommandResultHandle, GroupError> {
         self.cell.leading()?;
         let (answer, waiting) = oneshot::channel();
         let proposal = Proposal { command, answer };
@@ -108,7 +108,7 @@ impl HostedGroup {
                 mpsc::error::TrySendError::Closed(_) => "the replica has stopped",
             }))
         })?;
-        Ok(PendingCommand(waiting))
+        Ok(CommandResultHandle(waiting))
     }
 
     /// A permit for a linearizable read: everything acknowledged before the call is applied to the local state machine. The read
@@ -124,13 +124,13 @@ impl HostedGroup {
 
     /// The leader as this replica knows it, not confirmed by a quorum.
     #[must_use]
-    pub fn leadership(&self) -> Leadership {
+    pub fn leadership(&self) -> LeadershipStatus {
         self.cell.leadership()
     }
 
     /// A receiver that tells each change of leadership.
     #[must_use]
-    pub fn watch_leadership(&self) -> watch::Receiver<Leadership> {
+    pub fn watch_leadership(&self) -> watch::Receiver<LeadershipStatus> {
         let (sender, receiver) = watch::channel(self.leadership());
         let mut server = self.cell.server();
         let group = self.clone();
@@ -164,7 +164,7 @@ impl HostedGroup {
 
     /// The voters and learners, as this replica knows them.
     #[must_use]
-    pub fn members(&self) -> Vec<Voter> {
+    pub fn members(&self) -> Vec<VoterContact> {
         self.cell.nodes().into_values().collect()
     }
 
@@ -190,7 +190,7 @@ impl HostedGroup {
 
     /// The voter or learner of that number.
     #[must_use]
-    pub fn member(&self, id: VoterId) -> Option<Voter> {
+    pub fn member(&self, id: VoterId) -> Option<VoterContact> {
         self.cell.nodes().remove(&id)
     }
 
@@ -221,7 +221,7 @@ impl HostedGroup {
     /// `NotLeader` when another leads. After `Unavailable` the change may be made in part; it can be asked for again.
     pub async fn change_voters(
         &self,
-        voters: Vec<Voter>,
+        voters: Vec<VoterContact>,
         timeout: Duration,
     ) -> Result<(), GroupError> {
         self.cell.leading()?;
@@ -234,9 +234,9 @@ impl HostedGroup {
         Ok(())
     }
 
-    async fn change_voters_now(&self, voters: &[Voter]) -> Result<(), GroupError> {
+    async fn change_voters_now(&self, voters: &[VoterContact]) -> Result<(), GroupError> {
         let raft = &self.cell.raft;
-        let wanted: BTreeSet<VoterId> = voters.iter().map(Voter::id).collect();
+        let wanted: BTreeSet<VoterId> = voters.iter().map(VoterContact::id).collect();
         if self.has_exactly_voters(&wanted) {
             return Ok(());
         }
@@ -251,7 +251,7 @@ impl HostedGroup {
             }
         }
         self.catch_up(&wanted).await?;
-        let _change = MembershipChangeGuard::begin(&self.cell);
+        let _change = ReadLeaseSuspension::begin(&self.cell);
         raft.change_membership(wanted.clone(), false)
             .await
             .map_err(write_error)?;
@@ -305,7 +305,7 @@ impl HostedGroup {
     }
 
     /// Steps down as leader of a Raft group from whose voters this replica was removed.
-    async fn retire(&self, voters: &[Voter]) {
+    async fn retire(&self, voters: &[VoterContact]) {
         let cell = &self.cell;
         // Enable openraft's timer: a leader that is no longer a voter steps down only at a tick.
         cell.raft.runtime_config().tick(true);
@@ -353,17 +353,17 @@ impl HostedGroup {
 
 /// A guard that disables the leader's read lease during a membership change: a quorum of the old voters may not be one of the
 /// new.
-struct MembershipChangeGuard<'a>(&'a GroupReplica);
+struct ReadLeaseSuspension<'a>(&'a GroupReplica);
 
-impl MembershipChangeGuard<'_> {
-    fn begin(cell: &GroupReplica) -> MembershipChangeGuard<'_> {
+impl ReadLeaseSuspension<'_> {
+    fn begin(cell: &GroupReplica) -> ReadLeaseSuspension<'_> {
         cell.changes.fetch_add(1, Ordering::AcqRel);
         cell.log.guard().drop_lease();
-        MembershipChangeGuard(cell)
+        ReadLeaseSuspension(cell)
     }
 }
 
-impl Drop for MembershipChangeGuard<'_> {
+impl Drop for ReadLeaseSuspension<'_> {
     fn drop(&mut self) {
         self.0.changes.fetch_sub(1, Ordering::AcqRel);
     }

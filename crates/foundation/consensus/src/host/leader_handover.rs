@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use openraft::ServerState;
 
-use crate::host::clock::BootTime;
+use crate::host::boot_clock::BootTime;
 use crate::host::messages::{RaftRequest, RaftResponse};
-use crate::host::peer_client::PeerClientPool;
+use crate::host::peer_client::PeerClientContext;
 use crate::host::replica::GroupReplica;
 use crate::host::types::{GroupId, Vote, VoteRequest};
-use crate::types::Voter;
+use crate::single_group_types::VoterContact;
 
 /// The timeout for asking one voter to start an election, and the pause after none has answered.
 const ASK_TIMEOUT: Duration = Duration::from_millis(300);
@@ -27,7 +27,7 @@ impl GroupReplica {
             let server = server.borrow();
             let membership = server.membership_config.membership();
             let others = membership.voter_ids().filter(|id| *id != self.own());
-            let voters: Vec<Voter> = others
+            let voters: Vec<VoterContact> = others
                 .filter_map(|id| membership.get_node(&id).cloned())
                 .collect();
             (server.state == ServerState::Leader, voters)
@@ -62,7 +62,11 @@ impl GroupReplica {
 }
 
 /// Asks the voters in turn to start an election. False if none agreed and one of them did not answer.
-async fn ask_for_election(hub: &Arc<PeerClientPool>, group: GroupId, voters: &[Voter]) -> bool {
+async fn ask_for_election(
+    hub: &Arc<PeerClientContext>,
+    group: GroupId,
+    voters: &[VoterContact],
+) -> bool {
     let mut all_answered = true;
     for voter in voters {
         let post = hub.client_for(voter);
@@ -75,7 +79,7 @@ async fn ask_for_election(hub: &Arc<PeerClientPool>, group: GroupId, voters: &[V
     all_answered
 }
 
-async fn keep_asking(hub: Weak<PeerClientPool>, group: GroupId, voters: Vec<Voter>) {
+async fn keep_asking(hub: Weak<PeerClientContext>, group: GroupId, voters: Vec<VoterContact>) {
     for _ in 0..ROUNDS_MAX {
         tokio::time::sleep(ASK_TIMEOUT).await;
         let Some(hub) = hub.upgrade() else { return };

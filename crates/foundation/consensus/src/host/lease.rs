@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use crate::host::clock::BootTime;
+use crate::host::boot_clock::BootTime;
 use crate::host::config::{LEASE, PROMISE};
 use crate::host::types::{LeaderId, Vote};
 

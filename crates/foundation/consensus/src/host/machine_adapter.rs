@@ -20,7 +20,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::host::blocking;
 use crate::host::log::{DecodeError, GroupLog, decode, encode};
-use crate::host::pending_snapshots::PendingSnapshotStore;
+use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
 use crate::host::snapshot_file::SnapshotFile;
 use crate::host::state_machine::{DurableStateMachine, LoggedCommand};
@@ -28,7 +28,7 @@ use crate::host::types::{
     CommandResponses, GroupId, HostedLogEntry, LeaderId, LogId, SnapshotMeta, StorageError,
     StoredMembership, Types,
 };
-use crate::types::Voter;
+use crate::single_group_types::VoterContact;
 
 /// The state machine's applied position (its mark): the last applied log id and membership, which it stores as opaque bytes.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -39,9 +39,9 @@ pub(crate) struct AppliedPosition {
 
 impl AppliedPosition {
     /// The applied log position of a Raft group's initial state. It is as if the entry that forms the group had been applied.
-    pub(crate) fn of_initial_state(voters: &[Voter]) -> AppliedPosition {
+    pub(crate) fn of_initial_state(voters: &[VoterContact]) -> AppliedPosition {
         let first = LogId::new(LeaderId::default(), 0);
-        let ids: BTreeSet<_> = voters.iter().map(Voter::id).collect();
+        let ids: BTreeSet<_> = voters.iter().map(VoterContact::id).collect();
         let nodes: BTreeMap<_, _> = voters.iter().map(|v| (v.id(), v.clone())).collect();
         AppliedPosition {
             last: Some(first),
@@ -70,7 +70,7 @@ impl AppliedPosition {
 ///
 /// # Errors
 /// When the bytes are not a valid applied-position marker.
-pub fn voters_at(mark: &[u8]) -> io::Result<Vec<Voter>> {
+pub fn voters_at(mark: &[u8]) -> io::Result<Vec<VoterContact>> {
     let mark = AppliedPosition::from_bytes(mark).map_err(io::Error::other)?;
     let membership = mark.membership.membership();
     let voters = membership
@@ -80,7 +80,7 @@ pub fn voters_at(mark: &[u8]) -> io::Result<Vec<Voter>> {
 }
 
 /// Decides when a state machine is due for a flush, and notifies the flusher.
-pub(crate) struct FlushTrigger {
+pub(crate) struct FlushScheduler {
     pub(crate) every_entries: u64,
     pub(crate) every_bytes: u64,
     entries: AtomicU64,
@@ -89,9 +89,9 @@ pub(crate) struct FlushTrigger {
     wakeup: Arc<Notify>,
 }
 
-impl FlushTrigger {
-    pub(crate) fn new(every_entries: u64, every_bytes: u64, wakeup: Arc<Notify>) -> FlushTrigger {
-        FlushTrigger {
+impl FlushScheduler {
+    pub(crate) fn new(every_entries: u64, every_bytes: u64, wakeup: Arc<Notify>) -> FlushScheduler {
+        FlushScheduler {
             every_entries,
             every_bytes,
             entries: AtomicU64::new(0),
@@ -121,13 +121,13 @@ impl FlushTrigger {
 /// The openraft adapter for one replica's state machine.
 pub(crate) struct DurableMachineAdapter {
     pub(crate) group: GroupId,
-    pub(crate) kept: PendingSnapshotStore,
+    pub(crate) kept: UninstalledSnapshotStore,
     pub(crate) machine: Arc<dyn DurableStateMachine>,
     pub(crate) log: GroupLog,
     pub(crate) mark: AppliedPosition,
     pub(crate) notifier: Arc<watch::Sender<Option<LogId>>>,
     pub(crate) poison: Arc<PoisonFlag>,
-    pub(crate) pace: Arc<FlushTrigger>,
+    pub(crate) pace: Arc<FlushScheduler>,
     pub(crate) follower_delay: Duration,
 }
 

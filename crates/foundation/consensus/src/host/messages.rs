@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::host::types::{
     AppendRequest, AppendResponse, GroupId, LeaderId, SnapshotMeta, Vote, VoteRequest, VoteResponse,
 };
-use crate::types::{Voter, VoterId};
+use crate::single_group_types::{VoterContact, VoterId};
 
 pub(crate) const PULSE: &str = "groups.pulse";
 pub(crate) const BUNDLE: &str = "groups.bundle";
@@ -44,7 +44,7 @@ pub(crate) enum RaftRequest {
     /// Asks a follower to promise this leader not to vote for another candidate for a while, which backs the leader's read lease.
     Confirm(LeaderId),
     /// Asks the leader to step aside, because this voter is about to campaign.
-    Yield(Voter),
+    Yield(VoterContact),
     /// Asks the recipient to start an election, once the leader has stepped aside.
     Campaign,
 }

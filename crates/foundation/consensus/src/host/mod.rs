@@ -19,20 +19,20 @@
 
 mod background_tasks;
 mod blocking;
-mod clock;
+mod boot_clock;
 mod config;
 mod election;
 mod faults;
 mod hosted_group;
+mod leader_failure_detector;
 mod leader_handover;
-mod leader_watch;
 mod lease;
 mod log;
 mod machine_adapter;
 mod messages;
 mod multi_raft;
-mod network;
 mod open_replica;
+mod openraft_network;
 mod peer_client;
 mod pending_snapshots;
 mod poison;
@@ -48,11 +48,11 @@ mod state_machine;
 mod transport;
 mod types;
 
-pub use clock::simulate_clock;
+pub use boot_clock::simulate_clock;
 pub use config::{InitialVoters, RaftHostConfig};
 pub use faults::InjectedFaults;
-pub use hosted_group::{GroupProgress, HostedGroup, PendingCommand};
-pub use log::{LogDisk, LogKeyspace, LogRowChange, LogRows, force_single_voter};
+pub use hosted_group::{CommandResultHandle, GroupProgress, HostedGroupHandle};
+pub use log::{LogKeyspace, LogRows, SimulatedLogDisk, SimulatedRowChange, force_single_voter};
 pub use machine_adapter::voters_at;
 pub use multi_raft::{MultiRaftHost, TrafficStats};
 pub use read::ReadPermit;

@@ -12,22 +12,21 @@ use quorate_region::transport::RpcClient;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 
-use crate::first_election::FirstElection;
-use crate::group::GroupError;
+use crate::first_election::PostRestartElection;
 use crate::host::config::{
     APPEND_ENTRIES_MAX, APPEND_TIMEOUT_MS, InitialVoters, PROPOSALS_WAITING_MAX, RaftHostConfig,
     VOTE_TIMEOUT_MS,
 };
-use crate::host::hosted_group::HostedGroup;
-use crate::host::leader_watch::LeaderFailureDetector;
-use crate::host::log::{GroupLog, LogDisk, SharedLog};
-use crate::host::machine_adapter::{AppliedPosition, DurableMachineAdapter, FlushTrigger};
-use crate::host::network::GroupNetworkFactory;
+use crate::host::hosted_group::HostedGroupHandle;
+use crate::host::leader_failure_detector::LeaderFailureDetector;
+use crate::host::log::{GroupLog, SharedLog, SimulatedLogDisk};
+use crate::host::machine_adapter::{AppliedPosition, DurableMachineAdapter, FlushScheduler};
 use crate::host::open_replica::{
     kept_folder, log_folder, open_folder, open_replica, snapshot_folder, unavailable,
 };
-use crate::host::peer_client::PeerClientPool;
-use crate::host::pending_snapshots::PendingSnapshotStore;
+use crate::host::openraft_network::GroupNetworkFactory;
+use crate::host::peer_client::PeerClientContext;
+use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
 use crate::host::receive_snapshot::SnapshotReceiver;
 use crate::host::registry::GroupRegistry;
@@ -37,7 +36,8 @@ use crate::host::state_machine::DurableStateMachine;
 use crate::host::transport::{self, RaftTransport};
 use crate::host::types::{GroupId, Raft};
 use crate::host::{background_tasks, blocking, proposer};
-use crate::types::{Voter, VoterId};
+use crate::single_group::GroupError;
+use crate::single_group_types::{VoterContact, VoterId};
 
 /// The most Raft log entries by which a learner may lag and still count as caught up.
 pub(crate) const CAUGHT_UP_WITHIN: u64 = 64;
@@ -55,12 +55,12 @@ pub struct TrafficStats {
 
 /// All Raft groups of one node, which share one log.
 pub struct MultiRaftHost {
-    pub(crate) hub: Arc<PeerClientPool>,
+    pub(crate) hub: Arc<PeerClientContext>,
     pub(crate) registry: Arc<GroupRegistry>,
     pub(crate) poison: Arc<PoisonFlag>,
     pub(crate) incoming: SnapshotReceiver,
     snapshots: Arc<SnapshotSender>,
-    kept: PendingSnapshotStore,
+    kept: UninstalledSnapshotStore,
     log: Arc<SharedLog>,
     log_folder: PathBuf,
     config: RaftHostConfig,
@@ -106,7 +106,7 @@ impl MultiRaftHost {
     /// # Errors
     /// `Unavailable` when the log cannot be read, or another process has it open.
     pub async fn open(
-        own: Voter,
+        own: VoterContact,
         folder: &Path,
         config: RaftHostConfig,
         caller: Arc<RpcClient>,
@@ -123,16 +123,16 @@ impl MultiRaftHost {
     /// `Unavailable` when the folder for snapshot transfers cannot be used.
     #[doc(hidden)]
     pub async fn open_simulated(
-        own: Voter,
+        own: VoterContact,
         folder: &Path,
         config: RaftHostConfig,
         network: Arc<dyn transport::SimulatedRaftNetwork>,
-        disk: Arc<dyn LogDisk>,
+        disk: Arc<dyn SimulatedLogDisk>,
     ) -> Result<Arc<MultiRaftHost>, GroupError> {
         let poison = Arc::new(PoisonFlag::default());
         let incoming = SnapshotReceiver::open(&snapshot_folder(folder), &config.cipher)
             .map_err(unavailable)?;
-        let kept = PendingSnapshotStore::open(&kept_folder(folder), &config.cipher)
+        let kept = UninstalledSnapshotStore::open(&kept_folder(folder), &config.cipher)
             .map_err(unavailable)?;
         let log = SharedLog::simulated(disk, poison.clone(), config.faults.clone());
         let transport = RaftTransport::Simulated(network);
@@ -148,16 +148,16 @@ impl MultiRaftHost {
     }
 
     async fn begin(
-        own: Voter,
+        own: VoterContact,
         folder: &Path,
         config: RaftHostConfig,
         transport: RaftTransport,
         poison: Arc<PoisonFlag>,
-        (log, incoming, kept): (SharedLog, SnapshotReceiver, PendingSnapshotStore),
+        (log, incoming, kept): (SharedLog, SnapshotReceiver, UninstalledSnapshotStore),
     ) -> Arc<MultiRaftHost> {
         let registry = Arc::new(GroupRegistry::default());
         let silence = Duration::from_millis(config.silence_ms_min);
-        let hub = Arc::new(PeerClientPool::new(
+        let hub = Arc::new(PeerClientContext::new(
             own,
             rand::random(),
             transport,
@@ -218,7 +218,7 @@ impl MultiRaftHost {
         id: GroupId,
         machine: Arc<dyn DurableStateMachine>,
         origin: Option<InitialVoters>,
-    ) -> BoxedFuture<'_, Result<HostedGroup, GroupError>> {
+    ) -> BoxedFuture<'_, Result<HostedGroupHandle, GroupError>> {
         // Boxed, or each caller's crate would compile all of Raft again.
         Box::pin(self.start(id, machine, origin, None))
     }
@@ -234,7 +234,7 @@ impl MultiRaftHost {
         id: GroupId,
         machine: Arc<dyn DurableStateMachine>,
         origin: InitialVoters,
-    ) -> BoxedFuture<'_, Result<HostedGroup, GroupError>> {
+    ) -> BoxedFuture<'_, Result<HostedGroupHandle, GroupError>> {
         let birth = AppliedPosition::of_initial_state(&origin.voters);
         Box::pin(self.start(id, machine, Some(origin), Some(birth)))
     }
@@ -245,7 +245,7 @@ impl MultiRaftHost {
         machine: Arc<dyn DurableStateMachine>,
         origin: Option<InitialVoters>,
         birth: Option<AppliedPosition>,
-    ) -> Result<HostedGroup, GroupError> {
+    ) -> Result<HostedGroupHandle, GroupError> {
         self.poison.check().map_err(unavailable)?;
         let _starting = self.begin_start(id)?;
         let own = self.hub.pulse.from;
@@ -279,7 +279,7 @@ impl MultiRaftHost {
                 }
             }
         }
-        Ok(HostedGroup { cell })
+        Ok(HostedGroupHandle { cell })
     }
 
     /// Stops the host for a replica whose state has lost entries that were flushed and then purged. That replica could win an
@@ -310,7 +310,7 @@ impl MultiRaftHost {
         mark: AppliedPosition,
     ) -> Result<Arc<GroupReplica>, GroupError> {
         let applied = Arc::new(watch::Sender::new(mark.last));
-        let pace = Arc::new(FlushTrigger::new(
+        let pace = Arc::new(FlushScheduler::new(
             self.config.flush_every_entries,
             self.config.flush_every_bytes,
             self.flush.clone(),
@@ -328,7 +328,7 @@ impl MultiRaftHost {
         };
         let probe = Arc::new(FollowerProbeDeadline::default());
         let is_new = !log.has_voted() && !origin.as_ref().is_some_and(|origin| origin.has_served);
-        let first_election = Arc::new(FirstElection::new(!is_new));
+        let first_election = Arc::new(PostRestartElection::new(!is_new));
         let network = GroupNetworkFactory {
             log: log.clone(),
             first_election: first_election.clone(),
@@ -385,8 +385,8 @@ impl MultiRaftHost {
 
     /// This node's replica of the Raft group `id`, if it is running.
     #[must_use]
-    pub fn group(&self, id: GroupId) -> Option<HostedGroup> {
-        self.registry.get(id).map(|cell| HostedGroup { cell })
+    pub fn group(&self, id: GroupId) -> Option<HostedGroupHandle> {
+        self.registry.get(id).map(|cell| HostedGroupHandle { cell })
     }
 
     /// The groups that have a vote or other metadata in the shared log, whether they run here or not. Blocks.

@@ -3,17 +3,17 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::group::GroupError;
 use crate::host::blocking;
 use crate::host::config::RaftHostConfig;
 use crate::host::log::{GroupLog, SharedLog};
 use crate::host::machine_adapter::AppliedPosition;
-use crate::host::pending_snapshots::PendingSnapshotStore;
+use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
 use crate::host::receive_snapshot::SnapshotReceiver;
 use crate::host::state_machine::DurableStateMachine;
 use crate::host::types::GroupId;
-use crate::types::VoterId;
+use crate::single_group::GroupError;
+use crate::single_group_types::VoterId;
 
 pub(super) fn unavailable(e: impl std::fmt::Display) -> GroupError {
     GroupError::Unavailable(e.to_string())
@@ -24,7 +24,7 @@ pub(super) fn open_replica(
     id: GroupId,
     own: VoterId,
     shared: Arc<SharedLog>,
-    kept: &PendingSnapshotStore,
+    kept: &UninstalledSnapshotStore,
     machine: &dyn DurableStateMachine,
     birth: Option<AppliedPosition>,
 ) -> Result<(GroupLog, AppliedPosition), GroupError> {
@@ -72,7 +72,7 @@ pub(super) async fn open_folder(
     folder: &Path,
     poison: &Arc<PoisonFlag>,
     config: &RaftHostConfig,
-) -> Result<(SharedLog, SnapshotReceiver, PendingSnapshotStore), GroupError> {
+) -> Result<(SharedLog, SnapshotReceiver, UninstalledSnapshotStore), GroupError> {
     let folder = folder.to_owned();
     let poison = poison.clone();
     let faults = config.faults.clone();
@@ -84,7 +84,7 @@ pub(super) async fn open_folder(
         let incoming =
             SnapshotReceiver::open(&snapshot_folder(&folder), &cipher).map_err(unavailable)?;
         let kept =
-            PendingSnapshotStore::open(&kept_folder(&folder), &cipher).map_err(unavailable)?;
+            UninstalledSnapshotStore::open(&kept_folder(&folder), &cipher).map_err(unavailable)?;
         Ok((log, incoming, kept))
     };
     blocking::run(open).await.map_err(unavailable)?

@@ -12,7 +12,7 @@ use tokio::sync::{oneshot, watch};
 
 use quorate_region::transport::RpcError;
 
-use crate::host::clock::BootTime;
+use crate::host::boot_clock::BootTime;
 use crate::host::config::{
     APPEND_BYTES_MAX, APPEND_TIMEOUT_MS, BUNDLE_MESSAGES_MAX, BUNDLES_IN_FLIGHT_MAX,
     MESSAGES_WAITING_MAX, NOTICE_AGAIN_AFTER,
@@ -26,7 +26,7 @@ use crate::host::poison::PoisonFlag;
 use crate::host::registry::GroupRegistry;
 use crate::host::transport::RaftTransport;
 use crate::host::types::{AppendRequest, AppendResponse, GroupId};
-use crate::types::{ON_ITS_WAY, Voter, VoterId};
+use crate::single_group_types::{ON_ITS_WAY, VoterContact, VoterId};
 
 /// Timeout of a host heartbeat.
 const PULSE_TIMEOUT: Duration = Duration::from_millis(1_000);
@@ -51,8 +51,8 @@ pub(crate) struct LastPeerContact {
 }
 
 /// The state that a Raft host shares among its RPC clients for all peers.
-pub(crate) struct PeerClientPool {
-    pub(crate) own: Voter,
+pub(crate) struct PeerClientContext {
+    pub(crate) own: VoterContact,
     pub(crate) pulse: HostHeartbeat,
     pub(crate) transport: RaftTransport,
     pub(crate) faults: Arc<InjectedFaults>,
@@ -64,18 +64,18 @@ pub(crate) struct PeerClientPool {
     posts: Mutex<BTreeMap<VoterId, Arc<PeerClient>>>,
 }
 
-impl PeerClientPool {
+impl PeerClientContext {
     pub(crate) fn new(
-        own: Voter,
+        own: VoterContact,
         incarnation: u64,
         transport: RaftTransport,
         faults: Arc<InjectedFaults>,
         registry: Arc<GroupRegistry>,
         poison: Arc<PoisonFlag>,
         silence: Duration,
-    ) -> PeerClientPool {
+    ) -> PeerClientContext {
         let from = own.id();
-        PeerClientPool {
+        PeerClientContext {
             own,
             pulse: HostHeartbeat { from, incarnation },
             transport,
@@ -89,7 +89,7 @@ impl PeerClientPool {
     }
 
     /// The client for a voter; made when there is none, or when its address changed.
-    pub(crate) fn client_for(self: &Arc<Self>, voter: &Voter) -> Arc<PeerClient> {
+    pub(crate) fn client_for(self: &Arc<Self>, voter: &VoterContact) -> Arc<PeerClient> {
         let mut posts = self.posts.lock().expect("no holder panics");
         let kept = posts.get(&voter.id()).filter(|post| post.peer == *voter);
         if let Some(post) = kept {
@@ -139,11 +139,11 @@ struct QueuedRaftMessage {
     group: GroupId,
     ask: RaftRequest,
     bytes: usize,
-    waiting: ResponseHandling,
+    waiting: ResponseRecipient,
 }
 
 /// The handling of a peer's response to a queued Raft message.
-enum ResponseHandling {
+enum ResponseRecipient {
     /// A caller waits for the response.
     Asker(oneshot::Sender<Result<RaftResponse, RpcError>>),
     /// An empty Raft append that only carries the commit index. Nobody waits for its reply, and it is resent if it is lost.
@@ -165,8 +165,8 @@ struct PeerSendQueue {
 
 /// The RPC client for one peer.
 pub(crate) struct PeerClient {
-    hub: Weak<PeerClientPool>,
-    pub(crate) peer: Voter,
+    hub: Weak<PeerClientContext>,
+    pub(crate) peer: VoterContact,
     queue: Mutex<PeerSendQueue>,
     heard: watch::Sender<LastPeerContact>,
     pulsing: AtomicBool,
@@ -238,7 +238,7 @@ impl PeerClient {
                 group,
                 ask,
                 bytes,
-                waiting: ResponseHandling::Asker(answer),
+                waiting: ResponseRecipient::Asker(answer),
             });
             self.start_lane(&mut queue);
         }
@@ -315,8 +315,8 @@ impl PeerClient {
         for outgoing in taken {
             // Skip a message whose caller has stopped waiting.
             let wanted = match &outgoing.waiting {
-                ResponseHandling::Asker(asker) => !asker.is_closed(),
-                ResponseHandling::Notice(_) => true,
+                ResponseRecipient::Asker(asker) => !asker.is_closed(),
+                ResponseRecipient::Notice(_) => true,
             };
             if wanted {
                 answers.push((outgoing.group, outgoing.waiting));
@@ -338,8 +338,8 @@ impl PeerClient {
                 (None, None) => Err(self.unreachable("it left out an answer")),
             };
             match waiting {
-                ResponseHandling::Asker(asker) => drop(asker.send(answer)),
-                ResponseHandling::Notice(append) => self.check_notice(group, *append, &answer),
+                ResponseRecipient::Asker(asker) => drop(asker.send(answer)),
+                ResponseRecipient::Notice(append) => self.check_notice(group, *append, &answer),
             }
         }
     }
@@ -481,7 +481,7 @@ fn take_bundle(queue: &mut PeerSendQueue) -> Vec<QueuedRaftMessage> {
     {
         taken.push(QueuedRaftMessage {
             group,
-            waiting: ResponseHandling::Notice(Box::new(append.clone())),
+            waiting: ResponseRecipient::Notice(Box::new(append.clone())),
             ask: RaftRequest::Append(append),
             bytes: 0,
         });

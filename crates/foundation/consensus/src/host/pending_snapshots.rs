@@ -26,16 +26,16 @@ const UNFINISHED: &str = "unfinished";
 
 /// A host's on-disk store of snapshots whose install has not finished. Cheap to clone.
 #[derive(Debug, Clone)]
-pub(crate) struct PendingSnapshotStore {
+pub(crate) struct UninstalledSnapshotStore {
     folder: PathBuf,
     cipher: Cipher,
 }
 
-impl PendingSnapshotStore {
+impl UninstalledSnapshotStore {
     /// Opens `folder`, or makes it.
-    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> io::Result<PendingSnapshotStore> {
+    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> io::Result<UninstalledSnapshotStore> {
         std::fs::create_dir_all(folder)?;
-        let kept = PendingSnapshotStore {
+        let kept = UninstalledSnapshotStore {
             folder: folder.to_owned(),
             cipher: cipher.clone(),
         };
@@ -147,12 +147,12 @@ mod tests {
     fn what_is_kept_is_whole_or_gone_after_a_start() {
         let home = tempfile::tempdir().unwrap();
         let folder = home.path().join("kept");
-        let kept = PendingSnapshotStore::open(&folder, &Cipher::ephemeral()).unwrap();
+        let kept = UninstalledSnapshotStore::open(&folder, &Cipher::ephemeral()).unwrap();
         let group = GroupId(7);
         kept.keep(group, received(home.path()), b"mark").unwrap();
         assert_eq!(names(home.path()), ["kept"]);
         let both = ["0000000000000007.mark", "0000000000000007.snapshot"];
-        PendingSnapshotStore::open(&folder, &Cipher::ephemeral()).unwrap();
+        UninstalledSnapshotStore::open(&folder, &Cipher::ephemeral()).unwrap();
         assert_eq!(names(&folder), both);
         assert_eq!(kept.mark(group).unwrap().unwrap(), b"mark");
 
@@ -166,7 +166,7 @@ mod tests {
             folder.join("0000000000000007.unfinished"),
         )
         .unwrap();
-        PendingSnapshotStore::open(&folder, &Cipher::ephemeral()).unwrap();
+        UninstalledSnapshotStore::open(&folder, &Cipher::ephemeral()).unwrap();
         assert!(names(&folder).is_empty(), "bytes without a mark");
 
         kept.keep(group, received(home.path()), b"mark").unwrap();

@@ -12,10 +12,10 @@ use openraft::raft::ClientWriteResult;
 use openraft::raft::responder::Responder;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use crate::group::GroupError;
 use crate::host::config::{COMMANDS_PER_ENTRY_MAX, ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES_MAX};
 use crate::host::replica::GroupReplica;
 use crate::host::types::{EntryCommands, Types};
+use crate::single_group::GroupError;
 
 type ClientWriteReceiver = <OneshotResponder<Types> as Responder<Types>>::Receiver;
 type ProposalResponder = oneshot::Sender<Result<Vec<u8>, GroupError>>;

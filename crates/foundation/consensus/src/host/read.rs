@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-use crate::group::GroupError;
-use crate::host::clock::BootTime;
+use crate::host::boot_clock::BootTime;
 use crate::host::config::{CONFIRM_TIMEOUT, LEASE, LEASE_RENEWED_BELOW};
 use crate::host::messages::{RaftRequest, RaftResponse};
 use crate::host::replica::GroupReplica;
 use crate::host::types::{LeaderId, StoredMembership};
-use crate::types::VoterId;
+use crate::single_group::GroupError;
+use crate::single_group_types::VoterId;
 
 /// Backoff after a leadership confirmation that reached no quorum.
 const ROUND_PAUSE: Duration = Duration::from_millis(25);
@@ -186,7 +186,7 @@ mod tests {
     fn a_quorum_has_a_majority_of_each_set() {
         let nodes = || {
             (1..=6)
-                .map(|id| (id, crate::types::Voter::default()))
+                .map(|id| (id, crate::single_group_types::VoterContact::default()))
                 .collect::<std::collections::BTreeMap<_, _>>()
         };
         let of = |sets: Vec<BTreeSet<VoterId>>| {

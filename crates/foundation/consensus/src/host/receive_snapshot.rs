@@ -14,7 +14,7 @@ use bytes::Bytes;
 use quorate_cipher::{Cipher, EncryptingWriter};
 
 use crate::host::blocking;
-use crate::host::clock::BootTime;
+use crate::host::boot_clock::BootTime;
 use crate::host::config::SNAPSHOT_IDLE_MAX;
 use crate::host::messages::SnapshotChunk;
 use crate::host::snapshot_file::SnapshotFile;

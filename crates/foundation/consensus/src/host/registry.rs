@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::host::replica::GroupReplica;
 use crate::host::types::GroupId;
-use crate::types::VoterId;
+use crate::single_group_types::VoterId;
 
 /// Delay between the heartbeats that successive groups send to a restarted peer.
 const GREETING_PAUSE: Duration = Duration::from_millis(1);

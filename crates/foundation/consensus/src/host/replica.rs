@@ -10,22 +10,22 @@ use openraft::{LogIdOptionExt, ServerState};
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 
-use crate::first_election::FirstElection;
-use crate::group::{GroupError, Leadership};
-use crate::host::clock::BootTime;
+use crate::first_election::PostRestartElection;
+use crate::host::boot_clock::BootTime;
 use crate::host::config::InitialVoters;
 use crate::host::hosted_group::GroupProgress;
-use crate::host::leader_watch::LeaderFailureDetector;
+use crate::host::leader_failure_detector::LeaderFailureDetector;
 use crate::host::log::GroupLog;
-use crate::host::machine_adapter::FlushTrigger;
-use crate::host::peer_client::PeerClientPool;
+use crate::host::machine_adapter::FlushScheduler;
+use crate::host::peer_client::PeerClientContext;
 use crate::host::poison::PoisonFlag;
 use crate::host::proposer::Proposal;
 use crate::host::state_machine::DurableStateMachine;
 use crate::host::types::{GroupId, LeaderId, LogId, Raft};
-use crate::types::{Voter, VoterId};
+use crate::single_group::{GroupError, LeadershipStatus};
+use crate::single_group_types::{VoterContact, VoterId};
 
-pub(crate) type ServerMetrics = RaftServerMetrics<VoterId, Voter>;
+pub(crate) type OpenraftServerMetrics = RaftServerMetrics<VoterId, VoterContact>;
 
 /// After a follower rejects a one-way message with the commit index, the leader sends full Raft heartbeats instead for this long.
 const PROBE_TIME: Duration = Duration::from_millis(1_000);
@@ -52,23 +52,23 @@ impl FollowerProbeDeadline {
 
 /// A leadership transfer in progress: the intended successor, and the deadline.
 struct LeadershipTransfer {
-    to: Option<Voter>,
+    to: Option<VoterContact>,
     until: BootTime,
 }
 
 /// This host's replica of one Raft group.
 pub(crate) struct GroupReplica {
     pub(crate) id: GroupId,
-    pub(crate) hub: Arc<PeerClientPool>,
+    pub(crate) hub: Arc<PeerClientContext>,
     pub(crate) raft: Raft,
     pub(crate) log: GroupLog,
     pub(crate) machine: Arc<dyn DurableStateMachine>,
     pub(crate) poison: Arc<PoisonFlag>,
     pub(crate) applied: Arc<watch::Sender<Option<LogId>>>,
-    pub(crate) pace: Arc<FlushTrigger>,
+    pub(crate) pace: Arc<FlushScheduler>,
     pub(crate) origin: Option<InitialVoters>,
     pub(crate) probe: Arc<FollowerProbeDeadline>,
-    pub(crate) first_election: Arc<FirstElection>,
+    pub(crate) first_election: Arc<PostRestartElection>,
     pub(crate) poll: Mutex<LeaderFailureDetector>,
     /// Allows only one quorum confirmation of leadership at a time. Reads that wait for it reuse the lease that it obtains.
     pub(crate) round: tokio::sync::Mutex<()>,
@@ -81,22 +81,22 @@ pub(crate) struct GroupReplica {
     pub(crate) changes: AtomicUsize,
     kept: Arc<AtomicUsize>,
     yielding: Mutex<Option<LeadershipTransfer>>,
-    server: watch::Receiver<ServerMetrics>,
+    server: watch::Receiver<OpenraftServerMetrics>,
 }
 
 /// The arguments for constructing one host's replica of a Raft group.
 pub(crate) struct GroupReplicaParts {
     pub(crate) id: GroupId,
-    pub(crate) hub: Arc<PeerClientPool>,
+    pub(crate) hub: Arc<PeerClientContext>,
     pub(crate) raft: Raft,
     pub(crate) log: GroupLog,
     pub(crate) machine: Arc<dyn DurableStateMachine>,
     pub(crate) poison: Arc<PoisonFlag>,
     pub(crate) applied: Arc<watch::Sender<Option<LogId>>>,
-    pub(crate) pace: Arc<FlushTrigger>,
+    pub(crate) pace: Arc<FlushScheduler>,
     pub(crate) origin: Option<InitialVoters>,
     pub(crate) probe: Arc<FollowerProbeDeadline>,
-    pub(crate) first_election: Arc<FirstElection>,
+    pub(crate) first_election: Arc<PostRestartElection>,
     pub(crate) poll: LeaderFailureDetector,
     pub(crate) proposals: mpsc::Sender<Proposal>,
 }
@@ -142,7 +142,7 @@ impl GroupReplica {
         self.hub.pulse.from
     }
 
-    pub(crate) fn server(&self) -> watch::Receiver<ServerMetrics> {
+    pub(crate) fn server(&self) -> watch::Receiver<OpenraftServerMetrics> {
         self.server.clone()
     }
 
@@ -173,10 +173,10 @@ impl GroupReplica {
         Err(GroupError::NotLeader(voter))
     }
 
-    pub(crate) fn leadership(&self) -> Leadership {
+    pub(crate) fn leadership(&self) -> LeadershipStatus {
         let own = self.leading().is_ok();
         let server = self.server.borrow();
-        Leadership {
+        LeadershipStatus {
             leader: server.current_leader,
             term: server.vote.leader_id.term,
             own: own && server.current_leader == Some(self.own()),
@@ -198,7 +198,7 @@ impl GroupReplica {
     }
 
     /// The Raft group's members, both voters and learners.
-    pub(crate) fn nodes(&self) -> BTreeMap<VoterId, Voter> {
+    pub(crate) fn nodes(&self) -> BTreeMap<VoterId, VoterContact> {
         let server = self.server.borrow();
         let nodes = server.membership_config.nodes();
         nodes.map(|(id, voter)| (*id, voter.clone())).collect()
@@ -218,7 +218,7 @@ impl GroupReplica {
     }
 
     /// Suspends this replica's leadership while it is transferred to `to`. Without a successor it steps down for good.
-    pub(crate) fn begin_transfer(&self, to: Option<Voter>) {
+    pub(crate) fn begin_transfer(&self, to: Option<VoterContact>) {
         let until = match to {
             Some(_) => BootTime::now() + YIELD_TIME,
             None => BootTime(u64::MAX),

@@ -5,12 +5,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::{ServerState, Snapshot};
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 use tokio::task::JoinSet;
 
-use crate::first_election::FirstElection;
-use crate::group::GroupError;
-use crate::host::clock::BootTime;
+use crate::first_election::PostRestartElection;
+use crate::host::boot_clock::BootTime;
 use crate::host::config::ANSWER_TIMEOUT;
 use crate::host::messages::{
     BUNDLE, HostHeartbeat, INSTALL, PIECE, PULSE, RaftMessageBatch, RaftRequest, RaftResponse,
@@ -19,7 +18,8 @@ use crate::host::messages::{
 use crate::host::multi_raft::{CAUGHT_UP_WITHIN, MultiRaftHost};
 use crate::host::replica::GroupReplica;
 use crate::host::types::{AppendRequest, GroupId, Vote, VoteRequest, VoteResponse};
-use crate::types::Voter;
+use crate::single_group::GroupError;
+use crate::single_group_types::VoterContact;
 
 /// How long a replica keeps campaigning after it was asked to take over leadership.
 const CAMPAIGN_TIME: Duration = Duration::from_secs(3);
@@ -28,27 +28,36 @@ impl MultiRaftHost {
     /// Registers the RPC handlers for other hosts.
     pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         let host = self.clone();
-        router.on(PULSE, move |_: RpcPeer, pulse: HostHeartbeat| {
-            let host = host.clone();
-            async move {
-                host.note_heard(pulse)?;
-                Ok(host.hub.pulse)
-            }
-        });
+        router.on(
+            PULSE,
+            move |_: AuthenticatedRpcCaller, pulse: HostHeartbeat| {
+                let host = host.clone();
+                async move {
+                    host.note_heard(pulse)?;
+                    Ok(host.hub.pulse)
+                }
+            },
+        );
         let host = self.clone();
-        router.on(BUNDLE, move |_: RpcPeer, bundle: RaftMessageBatch| {
-            let host = host.clone();
-            async move { host.answer(bundle).await }
-        });
+        router.on(
+            BUNDLE,
+            move |_: AuthenticatedRpcCaller, bundle: RaftMessageBatch| {
+                let host = host.clone();
+                async move { host.answer(bundle).await }
+            },
+        );
         let host = self.clone();
-        router.on(PIECE, move |_: RpcPeer, piece: SnapshotChunk| {
-            let host = host.clone();
-            async move { host.take_piece(piece).await }
-        });
+        router.on(
+            PIECE,
+            move |_: AuthenticatedRpcCaller, piece: SnapshotChunk| {
+                let host = host.clone();
+                async move { host.take_piece(piece).await }
+            },
+        );
         let host = self.clone();
         router.on(
             INSTALL,
-            move |_: RpcPeer, install: SnapshotInstallRequest| {
+            move |_: AuthenticatedRpcCaller, install: SnapshotInstallRequest| {
                 let host = host.clone();
                 async move { host.install(install).await }
             },
@@ -189,7 +198,7 @@ impl GroupReplica {
                 RaftResponse::Refused(String::from("a joining replica needs a snapshot first"))
             }
             RaftRequest::Append(rpc) => {
-                let catches_up = FirstElection::is_caught_up_by(&rpc);
+                let catches_up = PostRestartElection::is_caught_up_by(&rpc);
                 let leader = rpc.vote.leader_id;
                 match self.raft.append_entries(rpc).await {
                     Ok(answer) => {
@@ -306,7 +315,7 @@ impl GroupReplica {
 
     /// Asks the leader to step aside, and returns whether this replica can win. With missing entries it cannot, and its campaign
     /// would keep others from being elected.
-    async fn can_succeed(&self, leader: Option<Voter>) -> bool {
+    async fn can_succeed(&self, leader: Option<VoterContact>) -> bool {
         /// Timeout for the leader's response to a request to step aside.
         const ASIDE: Duration = Duration::from_millis(100);
         let Some(leader) = leader else {
@@ -324,7 +333,7 @@ impl GroupReplica {
 
     /// Handles a request to hand leadership to a nearly caught-up voter. The leader stops accepting commands, and grants its vote
     /// once that voter has the whole log.
-    fn answer_successor(&self, successor: Voter) -> RaftResponse {
+    fn answer_successor(&self, successor: VoterContact) -> RaftResponse {
         if self.server().borrow().state != ServerState::Leader {
             return RaftResponse::Done;
         }

@@ -15,21 +15,21 @@ use crate::host::config::{
 };
 use crate::host::machine_adapter::AppliedPosition;
 use crate::host::messages::{INSTALL, PIECE, SnapshotChunk, SnapshotInstallRequest};
-use crate::host::peer_client::PeerClientPool;
+use crate::host::peer_client::PeerClientContext;
 use crate::host::state_machine::DurableStateMachine;
 use crate::host::types::{GroupId, Vote};
-use crate::types::Voter;
+use crate::single_group_types::VoterContact;
 
 /// Sends snapshots of a host's groups, a few at a time.
 pub(crate) struct SnapshotSender {
-    hub: Weak<PeerClientPool>,
+    hub: Weak<PeerClientContext>,
     folder: PathBuf,
     places: Semaphore,
 }
 
 impl SnapshotSender {
     /// Creates the sender of Raft snapshots. It keeps each snapshot's file in `folder` during the transfer.
-    pub(crate) fn new(hub: &Arc<PeerClientPool>, folder: PathBuf) -> SnapshotSender {
+    pub(crate) fn new(hub: &Arc<PeerClientContext>, folder: PathBuf) -> SnapshotSender {
         SnapshotSender {
             hub: Arc::downgrade(hub),
             folder,
@@ -41,7 +41,7 @@ impl SnapshotSender {
     pub(crate) async fn send(
         &self,
         group: GroupId,
-        peer: &Voter,
+        peer: &VoterContact,
         vote: Vote,
     ) -> Result<Vote, String> {
         let _place = self.places.acquire().await.map_err(|e| e.to_string())?;
@@ -86,9 +86,9 @@ fn write_out(
 }
 
 async fn send_pieces(
-    hub: &PeerClientPool,
+    hub: &PeerClientContext,
     group: GroupId,
-    peer: &Voter,
+    peer: &VoterContact,
     transfer: u64,
     file: &ScratchFile,
 ) -> Result<u64, String> {

@@ -8,7 +8,7 @@ use quorate_region::transport::{RpcClient, RpcError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::types::Voter;
+use crate::single_group_types::VoterContact;
 
 /// The future of an RPC response in a simulated network.
 pub type SimulatedRpcFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, RpcError>> + Send>>;
@@ -16,7 +16,12 @@ pub type SimulatedRpcFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, RpcErr
 /// A simulated network. Its requests are handled by `MultiRaftHost::receive` on the other side.
 pub trait SimulatedRaftNetwork: Send + Sync {
     /// Delivers a request to `to`. The response may come late or never.
-    fn carry(&self, to: &Voter, method: &'static str, question: Vec<u8>) -> SimulatedRpcFuture;
+    fn carry(
+        &self,
+        to: &VoterContact,
+        method: &'static str,
+        question: Vec<u8>,
+    ) -> SimulatedRpcFuture;
 }
 
 /// The transport of a multi-Raft host's RPCs: real or simulated.
@@ -33,7 +38,7 @@ impl RaftTransport {
     /// As `RpcClient::call`.
     pub(crate) async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
-        to: &Voter,
+        to: &VoterContact,
         method: &'static str,
         question: &Q,
         timeout: Duration,

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::host::snapshot_file::SnapshotFile;
-use crate::types::{Voter, VoterId};
+use crate::single_group_types::{VoterContact, VoterId};
 
 /// One of the groups on a host's log. The same number means the same group on each host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ openraft::declare_raft_types!(
         D = EntryCommands,
         R = CommandResponses,
         NodeId = VoterId,
-        Node = Voter,
+        Node = VoterContact,
         Entry = openraft::Entry<Types>,
         SnapshotData = SnapshotFile,
 );
@@ -37,8 +37,8 @@ pub(crate) type LogId = openraft::LogId<VoterId>;
 pub(crate) type LeaderId = openraft::LeaderId<VoterId>;
 pub(crate) type Vote = openraft::Vote<VoterId>;
 pub(crate) type StorageError = openraft::StorageError<VoterId>;
-pub(crate) type StoredMembership = openraft::StoredMembership<VoterId, Voter>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<VoterId, Voter>;
+pub(crate) type StoredMembership = openraft::StoredMembership<VoterId, VoterContact>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<VoterId, VoterContact>;
 pub(crate) type Raft = openraft::Raft<Types>;
 pub(crate) type AppendRequest = openraft::raft::AppendEntriesRequest<Types>;
 pub(crate) type AppendResponse = openraft::raft::AppendEntriesResponse<VoterId>;

@@ -10,13 +10,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use quorate_region::transport::{RpcClient, RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
-use crate::log::LogStore;
 use crate::lost_log::voter_record::{
-    LogInstanceId, LostLogReply, LostLogVerdict, VoterRecord, VoterStatus, decide_standing,
+    EarlierLogReply, EmptyLogVerdict, LogIdentityRecord, LogInstanceId, VoterAdmissionStatus,
+    decide_standing,
 };
-use crate::types::{Raft, StorageError, Voter, VoterId};
+use crate::single_group_log::SingleGroupLogStore;
+use crate::single_group_types::{Raft, StorageError, VoterContact, VoterId};
 
 /// The backoff before a voter with an empty Raft log asks the other voters again to let it join.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -34,7 +35,7 @@ const ADMIT: &str = "raft.admit";
 /// A request by a voter with an empty Raft log to join its group: the voter, and the random id of its new log.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct VoterJoinRequest {
-    voter: Voter,
+    voter: VoterContact,
     birth: LogInstanceId,
 }
 
@@ -50,11 +51,11 @@ enum MembershipOutcome {
 #[derive(Clone)]
 pub(crate) struct VoterAdmission {
     /// The voter's log. None after shutdown, so that pending RPC handlers do not keep it open.
-    store: Arc<Mutex<Option<LogStore>>>,
+    store: Arc<Mutex<Option<SingleGroupLogStore>>>,
     caller: Arc<RpcClient>,
-    memory: Arc<Mutex<VoterRecord>>,
+    memory: Arc<Mutex<LogIdentityRecord>>,
     takes_part: Arc<watch::Sender<bool>>,
-    /// Whether this voter has set a damaged Raft log aside (`GroupConfig::had_log`). If all voters' logs were damaged, they must
+    /// Whether this voter has set a damaged Raft log aside (`RaftVoterConfig::had_log`). If all voters' logs were damaged, they must
     /// not bootstrap an empty group.
     had_log: bool,
 }
@@ -62,14 +63,15 @@ pub(crate) struct VoterAdmission {
 impl VoterAdmission {
     /// Reads or creates the voter's record of its Raft log's random id, and of whether it may take part in the group.
     pub(crate) fn open(
-        store: LogStore,
+        store: SingleGroupLogStore,
         caller: Arc<RpcClient>,
         had_log: bool,
     ) -> Result<VoterAdmission, StorageError> {
         let memory = match store.memory()? {
             Some(memory) => memory,
             None => {
-                let memory = VoterRecord::first(LogInstanceId(rand::random()), store.is_empty()?);
+                let memory =
+                    LogIdentityRecord::first(LogInstanceId(rand::random()), store.is_empty()?);
                 store.save_memory(&memory)?;
                 memory
             }
@@ -91,10 +93,10 @@ impl VoterAdmission {
 
     /// Whether this voter is one of those that bootstrap the Raft group.
     pub(crate) fn is_founding_voter(&self) -> bool {
-        matches!(self.memory().standing, VoterStatus::Founder(_))
+        matches!(self.memory().standing, VoterAdmissionStatus::Founder(_))
     }
 
-    fn memory(&self) -> VoterRecord {
+    fn memory(&self) -> LogIdentityRecord {
         self.memory.lock().expect("no holder panics").clone()
     }
 
@@ -103,15 +105,15 @@ impl VoterAdmission {
         *self.store.lock().expect("no holder panics") = None;
     }
 
-    async fn stand(&self, standing: VoterStatus) -> Result<(), StorageError> {
-        let memory = VoterRecord {
+    async fn stand(&self, standing: VoterAdmissionStatus) -> Result<(), StorageError> {
+        let memory = LogIdentityRecord {
             standing,
             ..self.memory()
         };
         let store = self.store.lock().expect("no holder panics").clone();
         let store = store.ok_or_else(closed)?;
         let saved = memory.clone();
-        crate::log::blocking(move || store.save_memory(&saved)).await?;
+        crate::single_group_log::blocking(move || store.save_memory(&saved)).await?;
         let takes_part = memory.takes_part();
         *self.memory.lock().expect("no holder panics") = memory;
         self.takes_part.send_replace(takes_part);
@@ -120,21 +122,27 @@ impl VoterAdmission {
 
     /// Waits until this voter may take part in its Raft group. Either it bootstraps the group with the others, or it has lost its
     /// log and the group has removed it.
-    pub(crate) async fn settle(&self, own: &Voter, others: &[Voter]) -> Result<(), StorageError> {
+    pub(crate) async fn settle(
+        &self,
+        own: &VoterContact,
+        others: &[VoterContact],
+    ) -> Result<(), StorageError> {
         let question = self.question(own);
         let mut rounds = 0;
         while !self.takes_part() {
             match self.ask_all(&question, others).await {
-                LostLogVerdict::Founder(births) => self.stand(VoterStatus::Founder(births)).await?,
-                LostLogVerdict::Forgot => {
+                EmptyLogVerdict::Founder(births) => {
+                    self.stand(VoterAdmissionStatus::Founder(births)).await?
+                }
+                EmptyLogVerdict::Forgot => {
                     tracing::warn!(
                         voter = %own,
                         "this voter has lost its log: it votes again after the group has removed and re-added it"
                     );
                     self.change_until_made(REMOVE, &question, others).await;
-                    self.stand(VoterStatus::Removed).await?;
+                    self.stand(VoterAdmissionStatus::Removed).await?;
                 }
-                LostLogVerdict::Wait => {
+                EmptyLogVerdict::Wait => {
                     rounds += 1;
                     if rounds == WARN_AFTER_ROUNDS {
                         tracing::warn!(
@@ -149,28 +157,36 @@ impl VoterAdmission {
     }
 
     /// Asks the Raft group to re-add this voter after its removal. Returns once it is a voter again.
-    pub(crate) async fn rejoin(&self, own: &Voter, others: &[Voter]) -> Result<(), StorageError> {
-        if self.memory().standing != VoterStatus::Removed {
+    pub(crate) async fn rejoin(
+        &self,
+        own: &VoterContact,
+        others: &[VoterContact],
+    ) -> Result<(), StorageError> {
+        if self.memory().standing != VoterAdmissionStatus::Removed {
             return Ok(());
         }
         self.change_until_made(ADMIT, &self.question(own), others)
             .await;
         tracing::info!(voter = %own, "the group has re-added this voter");
-        self.stand(VoterStatus::Member).await
+        self.stand(VoterAdmissionStatus::Member).await
     }
 
-    fn question(&self, own: &Voter) -> VoterJoinRequest {
+    fn question(&self, own: &VoterContact) -> VoterJoinRequest {
         VoterJoinRequest {
             voter: own.clone(),
             birth: self.memory().birth,
         }
     }
 
-    async fn ask_all(&self, question: &VoterJoinRequest, others: &[Voter]) -> LostLogVerdict {
+    async fn ask_all(
+        &self,
+        question: &VoterJoinRequest,
+        others: &[VoterContact],
+    ) -> EmptyLogVerdict {
         if self.had_log {
-            return LostLogVerdict::Forgot;
+            return EmptyLogVerdict::Forgot;
         }
-        let mut answers: BTreeMap<VoterId, Option<LostLogReply>> = BTreeMap::new();
+        let mut answers: BTreeMap<VoterId, Option<EarlierLogReply>> = BTreeMap::new();
         for other in others {
             let answer = self.ask(other, RECOGNIZE, question, ANSWER_TIMEOUT).await;
             answers.insert(other.id(), answer.ok());
@@ -182,7 +198,7 @@ impl VoterAdmission {
         &self,
         method: &'static str,
         question: &VoterJoinRequest,
-        others: &[Voter],
+        others: &[VoterContact],
     ) {
         for round in 1.. {
             for other in others {
@@ -200,7 +216,7 @@ impl VoterAdmission {
 
     async fn ask<A: DeserializeOwned>(
         &self,
-        other: &Voter,
+        other: &VoterContact,
         method: &'static str,
         question: &VoterJoinRequest,
         timeout: Duration,
@@ -217,7 +233,7 @@ impl VoterAdmission {
         router.on(RECOGNIZE, move |who, question: VoterJoinRequest| {
             let answer = known(&who, &question).map(|()| {
                 if admission.had_log {
-                    return LostLogReply::Another;
+                    return EarlierLogReply::Another;
                 }
                 let memory = admission.memory();
                 memory.recognize(question.voter.id(), question.birth)
@@ -245,11 +261,11 @@ impl VoterAdmission {
 
 fn closed() -> StorageError {
     let why = std::io::Error::other("the voter was shut down");
-    crate::log::failed(ErrorSubject::Store, ErrorVerb::Write, &why)
+    crate::single_group_log::failed(ErrorSubject::Store, ErrorVerb::Write, &why)
 }
 
 /// Checks that the request comes from the voter that it names. Only a voter itself may report that it has lost its log.
-fn known(who: &RpcPeer, question: &VoterJoinRequest) -> Result<(), String> {
+fn known(who: &AuthenticatedRpcCaller, question: &VoterJoinRequest) -> Result<(), String> {
     let node = &question.voter.node;
     who.is_node(node)
         .then_some(())
@@ -266,7 +282,7 @@ async fn within(change: impl Future<Output = Result<(), String>>) -> MembershipO
 
 /// Removes `voter`, which has lost its log, from the Raft membership. That needs all remaining voters, since one of them may have
 /// formed a quorum with it alone.
-async fn remove(raft: &Raft, voter: &Voter) -> Result<(), String> {
+async fn remove(raft: &Raft, voter: &VoterContact) -> Result<(), String> {
     let change = ChangeMembers::RemoveVoters(BTreeSet::from([voter.id()]));
     raft.change_membership(change, false)
         .await
@@ -275,7 +291,7 @@ async fn remove(raft: &Raft, voter: &Voter) -> Result<(), String> {
 }
 
 /// Adds `voter` as a learner, and promotes it once it has the group's state.
-async fn admit(raft: &Raft, voter: Voter) -> Result<(), String> {
+async fn admit(raft: &Raft, voter: VoterContact) -> Result<(), String> {
     let id = voter.id();
     raft.add_learner(id, voter, true).await.map_err(refusal)?;
     let change = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
@@ -285,6 +301,6 @@ async fn admit(raft: &Raft, voter: Voter) -> Result<(), String> {
         .map_err(refusal)
 }
 
-fn refusal(e: RaftError<VoterId, ClientWriteError<VoterId, Voter>>) -> String {
+fn refusal(e: RaftError<VoterId, ClientWriteError<VoterId, VoterContact>>) -> String {
     e.to_string()
 }

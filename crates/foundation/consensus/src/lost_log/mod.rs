@@ -5,7 +5,7 @@
 //! takes no part until it is certain that its group has never had another copy of it; otherwise the group first agrees that it
 //! is no voter, and then takes it in again.
 //!
-//! - `record`: the log identity that a voter stores, and the decisions based on it. Pure.
+//! - `voter_record`: the log identity that a voter stores, and the decisions based on it. Pure.
 //! - `admission`: asks the other voters, and answers them.
 
 pub(crate) mod admission;

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::VoterId;
+use crate::single_group_types::VoterId;
 
 /// A random id for one incarnation of a voter's log. A voter that loses its log gets a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub(crate) struct LogInstanceId(pub(crate) u64);
 
 /// Whether a voter may take part in its Raft group, given that it may have lost an earlier log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum VoterStatus {
+pub(crate) enum VoterAdmissionStatus {
     /// The voter's log is empty, and it does not know yet whether it had an earlier one.
     Unsure,
     /// The voter bootstrapped the Raft group together with the others. Holds the random ids of their logs.
@@ -33,14 +33,14 @@ pub(crate) enum VoterStatus {
 
 /// A Raft voter's persistent record of its log's random id, and of whether it may take part in the group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct VoterRecord {
+pub(crate) struct LogIdentityRecord {
     pub(crate) birth: LogInstanceId,
-    pub(crate) standing: VoterStatus,
+    pub(crate) standing: VoterAdmissionStatus,
 }
 
 /// The reply to a Raft voter with an empty log, which asks whether the group knows an earlier log of it. Each log has a random id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum LostLogReply {
+pub(crate) enum EarlierLogReply {
     /// No earlier Raft log of the asking voter is known. Holds the random id of the replying voter's own log.
     NoOther(LogInstanceId),
     /// The group knows the requesting voter under another log id, so that voter has lost its log.
@@ -49,7 +49,7 @@ pub(crate) enum LostLogReply {
 
 /// The conclusion that a voter with an empty log draws from all others' answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum LostLogVerdict {
+pub(crate) enum EmptyLogVerdict {
     /// The voter cannot decide yet whether it has lost a log, because some other voters have not answered.
     Wait,
     /// This voter never had an earlier Raft log, so it bootstraps the group with the others. Holds the random ids of their logs.
@@ -58,50 +58,55 @@ pub(crate) enum LostLogVerdict {
     Forgot,
 }
 
-impl VoterRecord {
+impl LogIdentityRecord {
     /// Creates a voter's record for a Raft log that has none yet. `birth` is the log's random id, and `empty` says that the log
     /// holds nothing.
-    pub(crate) fn first(birth: LogInstanceId, empty: bool) -> VoterRecord {
+    pub(crate) fn first(birth: LogInstanceId, empty: bool) -> LogIdentityRecord {
         let standing = if empty {
-            VoterStatus::Unsure
+            VoterAdmissionStatus::Unsure
         } else {
-            VoterStatus::Member
+            VoterAdmissionStatus::Member
         };
-        VoterRecord { birth, standing }
+        LogIdentityRecord { birth, standing }
     }
 
     /// Whether this voter may vote and acknowledge entries.
     pub(crate) fn takes_part(&self) -> bool {
-        self.standing != VoterStatus::Unsure
+        self.standing != VoterAdmissionStatus::Unsure
     }
 
     /// Whether this voter knows an earlier Raft log of `voter`, that is, one whose random id differs from `birth`.
-    pub(crate) fn recognize(&self, voter: VoterId, birth: LogInstanceId) -> LostLogReply {
+    pub(crate) fn recognize(&self, voter: VoterId, birth: LogInstanceId) -> EarlierLogReply {
         match &self.standing {
-            VoterStatus::Unsure => LostLogReply::NoOther(self.birth),
-            VoterStatus::Founder(births) if births.get(&voter) == Some(&birth) => {
-                LostLogReply::NoOther(self.birth)
+            VoterAdmissionStatus::Unsure => EarlierLogReply::NoOther(self.birth),
+            VoterAdmissionStatus::Founder(births) if births.get(&voter) == Some(&birth) => {
+                EarlierLogReply::NoOther(self.birth)
             }
-            VoterStatus::Founder(_) | VoterStatus::Removed | VoterStatus::Member => {
-                LostLogReply::Another
-            }
+            VoterAdmissionStatus::Founder(_)
+            | VoterAdmissionStatus::Removed
+            | VoterAdmissionStatus::Member => EarlierLogReply::Another,
         }
     }
 }
 
 /// Decides from the others' replies whether a voter with an empty log is new, or has lost its log. A missing reply is `None`.
-pub(crate) fn decide_standing(answers: &BTreeMap<VoterId, Option<LostLogReply>>) -> LostLogVerdict {
-    if answers.values().any(|a| *a == Some(LostLogReply::Another)) {
-        return LostLogVerdict::Forgot;
+pub(crate) fn decide_standing(
+    answers: &BTreeMap<VoterId, Option<EarlierLogReply>>,
+) -> EmptyLogVerdict {
+    if answers
+        .values()
+        .any(|a| *a == Some(EarlierLogReply::Another))
+    {
+        return EmptyLogVerdict::Forgot;
     }
     answers
         .iter()
         .map(|(voter, answer)| match answer {
-            Some(LostLogReply::NoOther(birth)) => Some((*voter, *birth)),
+            Some(EarlierLogReply::NoOther(birth)) => Some((*voter, *birth)),
             _ => None,
         })
         .collect::<Option<BTreeMap<_, _>>>()
-        .map_or(LostLogVerdict::Wait, LostLogVerdict::Founder)
+        .map_or(EmptyLogVerdict::Wait, EmptyLogVerdict::Founder)
 }
 
 #[cfg(test)]
@@ -116,20 +121,20 @@ mod tests {
     const ONE: LogInstanceId = LogInstanceId(11);
     const TWO: LogInstanceId = LogInstanceId(22);
 
-    fn answers(of: [Option<LostLogReply>; 2]) -> BTreeMap<VoterId, Option<LostLogReply>> {
+    fn answers(of: [Option<EarlierLogReply>; 2]) -> BTreeMap<VoterId, Option<EarlierLogReply>> {
         (2..).zip(of).collect()
     }
 
     #[test]
     fn a_voter_is_a_founder_only_by_the_word_of_all_others() {
-        let none = Some(LostLogReply::NoOther(ONE));
-        let another = Some(LostLogReply::Another);
-        let founder = LostLogVerdict::Founder(BTreeMap::from([(2, ONE), (3, ONE)]));
+        let none = Some(EarlierLogReply::NoOther(ONE));
+        let another = Some(EarlierLogReply::Another);
+        let founder = EmptyLogVerdict::Founder(BTreeMap::from([(2, ONE), (3, ONE)]));
         for (given, verdict) in [
-            ([None, None], LostLogVerdict::Wait),
-            ([none, None], LostLogVerdict::Wait),
-            ([None, another], LostLogVerdict::Forgot),
-            ([none, another], LostLogVerdict::Forgot),
+            ([None, None], EmptyLogVerdict::Wait),
+            ([none, None], EmptyLogVerdict::Wait),
+            ([None, another], EmptyLogVerdict::Forgot),
+            ([none, another], EmptyLogVerdict::Forgot),
             ([none, none], founder),
         ] {
             assert_eq!(decide_standing(&answers(given)), verdict, "{given:?}");
@@ -138,17 +143,21 @@ mod tests {
 
     #[test]
     fn whoever_takes_part_recognizes_a_log_that_was_made_later() {
-        let of = |standing| VoterRecord {
+        let of = |standing| LogIdentityRecord {
             birth: TWO,
             standing,
         };
-        let founder = VoterStatus::Founder(BTreeMap::from([(3, ONE)]));
+        let founder = VoterAdmissionStatus::Founder(BTreeMap::from([(3, ONE)]));
         for (standing, birth, recognition) in [
-            (VoterStatus::Unsure, ONE, LostLogReply::NoOther(TWO)),
-            (founder.clone(), ONE, LostLogReply::NoOther(TWO)),
-            (founder, TWO, LostLogReply::Another),
-            (VoterStatus::Member, ONE, LostLogReply::Another),
-            (VoterStatus::Removed, ONE, LostLogReply::Another),
+            (
+                VoterAdmissionStatus::Unsure,
+                ONE,
+                EarlierLogReply::NoOther(TWO),
+            ),
+            (founder.clone(), ONE, EarlierLogReply::NoOther(TWO)),
+            (founder, TWO, EarlierLogReply::Another),
+            (VoterAdmissionStatus::Member, ONE, EarlierLogReply::Another),
+            (VoterAdmissionStatus::Removed, ONE, EarlierLogReply::Another),
         ] {
             let memory = of(standing);
             assert_eq!(memory.recognize(3, birth), recognition, "{memory:?}");
@@ -157,16 +166,16 @@ mod tests {
 
     #[test]
     fn a_log_from_before_births_were_kept_is_a_members() {
-        assert!(VoterRecord::first(ONE, false).takes_part());
-        assert!(!VoterRecord::first(ONE, true).takes_part());
+        assert!(LogIdentityRecord::first(ONE, false).takes_part());
+        assert!(!LogIdentityRecord::first(ONE, true).takes_part());
     }
 
     /// A model of three Raft voters that check in any order whether they have lost a log, and that sometimes lose their disks.
     struct LostLogModel {
         random: StdRng,
-        voters: BTreeMap<VoterId, VoterRecord>,
+        voters: BTreeMap<VoterId, LogIdentityRecord>,
         /// For each voter, the other voters' replies about its log id that it has received since its last start.
-        heard: BTreeMap<VoterId, BTreeMap<VoterId, Option<LostLogReply>>>,
+        heard: BTreeMap<VoterId, BTreeMap<VoterId, Option<EarlierLogReply>>>,
         /// The pairs of voters' logs that were in the group at the same time, and so may have formed a quorum.
         together: BTreeSet<((VoterId, LogInstanceId), (VoterId, LogInstanceId))>,
     }
@@ -184,7 +193,7 @@ mod tests {
         }
 
         fn lose_disk(&mut self, voter: VoterId) {
-            let memory = VoterRecord::first(LogInstanceId(self.random.random()), true);
+            let memory = LogIdentityRecord::first(LogInstanceId(self.random.random()), true);
             self.voters.insert(voter, memory);
             let others = (1..=3).filter(|other| *other != voter);
             self.heard
@@ -204,7 +213,7 @@ mod tests {
             let answer = self.voters[&requested].recognize(asks, birth);
             let heard = self.heard.get_mut(&asks).unwrap();
             heard.insert(requested, Some(answer));
-            if let LostLogVerdict::Founder(births) = decide_standing(heard) {
+            if let EmptyLogVerdict::Founder(births) = decide_standing(heard) {
                 self.found(asks, births);
             }
         }
@@ -219,7 +228,7 @@ mod tests {
                     other.0
                 );
             }
-            self.voters.get_mut(&voter).unwrap().standing = VoterStatus::Founder(births);
+            self.voters.get_mut(&voter).unwrap().standing = VoterAdmissionStatus::Founder(births);
             for (other, memory) in &self.voters {
                 if *other != voter && memory.takes_part() {
                     let a = (voter, birth);

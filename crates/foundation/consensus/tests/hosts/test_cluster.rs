@@ -12,11 +12,11 @@ use std::time::Duration;
 
 use quorate_base::RegionName;
 use quorate_consensus::{
-    DurableStateMachine, GroupError, GroupId, HostedGroup, InitialVoters, InjectedFaults,
-    LoggedCommand, MultiRaftHost, RaftHostConfig, Voter,
+    DurableStateMachine, GroupError, GroupId, HostedGroupHandle, InitialVoters, InjectedFaults,
+    LoggedCommand, MultiRaftHost, RaftHostConfig, VoterContact,
 };
 use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
-use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap};
+use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
 use tokio::runtime::Runtime;
 
 /// Longest wait for a condition.
@@ -154,7 +154,7 @@ pub(crate) struct RunningRaftHost {
 pub(crate) struct RaftTestCluster {
     pub(crate) folder: tempfile::TempDir,
     ca: CertificateAuthority,
-    map: RegionMap,
+    map: InitialRegionLayout,
     pub(crate) config: RaftHostConfig,
     pub(crate) faults: Vec<Arc<InjectedFaults>>,
     running: Vec<Option<RunningRaftHost>>,
@@ -168,7 +168,7 @@ impl RaftTestCluster {
             let address = quorate_base::reserve_loopback_port().unwrap();
             let id = region.zone(letter).node(1);
             let voter = true;
-            NodeInfo { id, address, voter }
+            NodeContactInfo { id, address, voter }
         });
         let nodes: Vec<_> = nodes.collect();
         let ca = CertificateAuthority::create(&region).unwrap();
@@ -176,7 +176,7 @@ impl RaftTestCluster {
         let mut world = RaftTestCluster {
             folder: tempfile::tempdir().unwrap(),
             ca,
-            map: RegionMap { region, nodes },
+            map: InitialRegionLayout { region, nodes },
             config,
             faults: (0..count).map(|_| Arc::default()).collect(),
             running: (0..count).map(|_| None).collect(),
@@ -187,15 +187,15 @@ impl RaftTestCluster {
         world
     }
 
-    pub(crate) fn voter(&self, at: usize) -> Voter {
+    pub(crate) fn voter(&self, at: usize) -> VoterContact {
         let node = &self.map.nodes[at];
-        Voter {
+        VoterContact {
             node: node.id.clone(),
             address: node.address,
         }
     }
 
-    pub(crate) fn voters(&self, at: impl IntoIterator<Item = usize>) -> Vec<Voter> {
+    pub(crate) fn voters(&self, at: impl IntoIterator<Item = usize>) -> Vec<VoterContact> {
         at.into_iter().map(|at| self.voter(at)).collect()
     }
 
@@ -338,7 +338,7 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 pub(crate) struct ThreeReplicaGroup {
     pub(crate) id: GroupId,
     pub(crate) machines: Vec<Arc<KeyValueMachine>>,
-    pub(crate) groups: Vec<Option<HostedGroup>>,
+    pub(crate) groups: Vec<Option<HostedGroupHandle>>,
 }
 
 impl ThreeReplicaGroup {
@@ -391,12 +391,12 @@ impl ThreeReplicaGroup {
         self.start_replica(world, at, Some(world.origin(0))).await;
     }
 
-    pub(crate) fn group(&self, at: usize) -> &HostedGroup {
+    pub(crate) fn group(&self, at: usize) -> &HostedGroupHandle {
         self.groups[at].as_ref().unwrap()
     }
 
     pub(crate) fn leader_now(&self) -> Option<usize> {
-        let leads = |group: &Option<HostedGroup>| {
+        let leads = |group: &Option<HostedGroupHandle>| {
             group.as_ref().is_some_and(|group| group.leadership().own)
         };
         self.groups.iter().position(leads)

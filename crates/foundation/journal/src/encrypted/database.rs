@@ -9,18 +9,18 @@ use fjall::{DatabaseBuilder, KeyspaceCreateOptions, OwnedWriteBatch, Readable, U
 
 use quorate_cipher::{Cipher, EncryptionMarkerFile};
 
-use super::keyspace::{EncryptedRow, Keyspace};
+use super::keyspace::{EncryptedKeyspace, EncryptedRow};
 use crate::damage::damaged;
 
 /// The encryption state that all handles of an encrypted fjall database share.
-pub(super) struct RowCipher {
+pub(super) struct SharedEncryptionState {
     pub(super) cipher: Cipher,
     pub(super) has_old_values: AtomicBool,
     /// Writers hold this lock shared. The encryption migration holds it exclusively between reading a row and rewriting it.
     pub(super) gate: RwLock<()>,
 }
 
-impl RowCipher {
+impl SharedEncryptionState {
     pub(super) fn open(&self, key: &[u8], stored: &[u8]) -> fjall::Result<Vec<u8>> {
         match self.cipher.decrypt(key, stored) {
             Ok(value) => Ok(value),
@@ -38,37 +38,37 @@ impl RowCipher {
 
 /// A fjall database with encrypted values. Cheap to clone.
 #[derive(Clone)]
-pub struct Database(Arc<EncryptedDatabaseState>);
+pub struct EncryptedDatabase(Arc<EncryptedDatabaseState>);
 
 pub(super) struct EncryptedDatabaseState {
-    pub(super) db: crate::Database,
+    pub(super) db: crate::SyncedDatabase,
     pub(super) folder: PathBuf,
     pub(super) mark: EncryptionMarkerFile,
-    pub(super) row_cipher: Arc<RowCipher>,
+    pub(super) row_cipher: Arc<SharedEncryptionState>,
 }
 
-impl Database {
+impl EncryptedDatabase {
     /// Opens the encrypted database in `folder`, as [`crate::Database::open`] does. A folder encrypted with another key is refused,
     /// and stays unchanged.
     pub fn open(
         folder: &Path,
         cipher: &Cipher,
         configure: impl FnOnce(DatabaseBuilder<fjall::Database>) -> DatabaseBuilder<fjall::Database>,
-    ) -> fjall::Result<Database> {
+    ) -> fjall::Result<EncryptedDatabase> {
         let mark = EncryptionMarkerFile::open(folder, cipher)?;
-        let row_cipher = Arc::new(RowCipher {
+        let row_cipher = Arc::new(SharedEncryptionState {
             cipher: cipher.clone(),
             has_old_values: AtomicBool::new(!mark.is_complete()),
             gate: RwLock::default(),
         });
         let inner = Arc::new(EncryptedDatabaseState {
-            db: crate::Database::open(folder, configure)?,
+            db: crate::SyncedDatabase::open(folder, configure)?,
             folder: folder.to_owned(),
             mark,
             row_cipher,
         });
         super::migration::register(&inner);
-        Ok(Database(inner))
+        Ok(EncryptedDatabase(inner))
     }
 
     /// Opens a keyspace, or makes it.
@@ -76,8 +76,8 @@ impl Database {
         &self,
         name: &str,
         options: impl FnOnce() -> KeyspaceCreateOptions,
-    ) -> fjall::Result<Keyspace> {
-        Ok(Keyspace {
+    ) -> fjall::Result<EncryptedKeyspace> {
+        Ok(EncryptedKeyspace {
             raw: self.0.db.keyspace(name, options)?,
             row_cipher: self.0.row_cipher.clone(),
         })
@@ -85,8 +85,8 @@ impl Database {
 
     /// Begins an atomic write batch.
     #[must_use]
-    pub fn batch(&self) -> Batch {
-        Batch {
+    pub fn batch(&self) -> EncryptedWriteBatch {
+        EncryptedWriteBatch {
             raw: self.0.db.batch(),
             row_cipher: self.0.row_cipher.clone(),
         }
@@ -94,8 +94,8 @@ impl Database {
 
     /// Takes a consistent snapshot of the database's rows.
     #[must_use]
-    pub fn snapshot(&self) -> Snapshot {
-        Snapshot(self.0.db.snapshot())
+    pub fn snapshot(&self) -> DatabaseReadSnapshot {
+        DatabaseReadSnapshot(self.0.db.snapshot())
     }
 
     /// As [`crate::Database::sync`].
@@ -105,21 +105,26 @@ impl Database {
 }
 
 /// An atomic write batch.
-pub struct Batch {
+pub struct EncryptedWriteBatch {
     raw: OwnedWriteBatch,
-    row_cipher: Arc<RowCipher>,
+    row_cipher: Arc<SharedEncryptionState>,
 }
 
-impl Batch {
+impl EncryptedWriteBatch {
     /// Writes a row.
-    pub fn insert(&mut self, rows: &Keyspace, key: impl Into<UserKey>, value: impl AsRef<[u8]>) {
+    pub fn insert(
+        &mut self,
+        rows: &EncryptedKeyspace,
+        key: impl Into<UserKey>,
+        value: impl AsRef<[u8]>,
+    ) {
         let key = key.into();
         let encrypted = rows.encrypt(&key, value.as_ref());
         self.raw.insert(&rows.raw, key, encrypted);
     }
 
     /// Removes a row.
-    pub fn remove(&mut self, rows: &Keyspace, key: impl Into<UserKey>) {
+    pub fn remove(&mut self, rows: &EncryptedKeyspace, key: impl Into<UserKey>) {
         self.raw.remove(&rows.raw, key);
     }
 
@@ -143,18 +148,22 @@ impl Batch {
 }
 
 /// A consistent snapshot of the rows.
-pub struct Snapshot(fjall::Snapshot);
+pub struct DatabaseReadSnapshot(fjall::Snapshot);
 
-impl Snapshot {
+impl DatabaseReadSnapshot {
     /// The value of a key.
-    pub fn get(&self, rows: &Keyspace, key: impl AsRef<[u8]>) -> fjall::Result<Option<Vec<u8>>> {
+    pub fn get(
+        &self,
+        rows: &EncryptedKeyspace,
+        key: impl AsRef<[u8]>,
+    ) -> fjall::Result<Option<Vec<u8>>> {
         rows.open(key.as_ref(), self.0.get(&rows.raw, &key)?)
     }
 
     /// The rows of a range of keys.
     pub fn range<'a, K: AsRef<[u8]>, R: RangeBounds<K>>(
         &self,
-        rows: &'a Keyspace,
+        rows: &'a EncryptedKeyspace,
         range: R,
     ) -> impl DoubleEndedIterator<Item = EncryptedRow<'a>> + use<'a, K, R> {
         rows.guards(self.0.range(&rows.raw, range))
@@ -163,7 +172,7 @@ impl Snapshot {
     /// The rows whose keys begin with a prefix.
     pub fn prefix<'a>(
         &self,
-        rows: &'a Keyspace,
+        rows: &'a EncryptedKeyspace,
         prefix: impl AsRef<[u8]>,
     ) -> impl Iterator<Item = EncryptedRow<'a>> {
         rows.guards(self.0.prefix(&rows.raw, prefix))

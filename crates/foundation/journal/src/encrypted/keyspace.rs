@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use fjall::{UserKey, UserValue};
 
-use super::database::RowCipher;
+use super::database::SharedEncryptionState;
 
 /// Rows in the order of their keys. Cheap to clone.
 #[derive(Clone)]
-pub struct Keyspace {
+pub struct EncryptedKeyspace {
     pub(super) raw: fjall::Keyspace,
-    pub(super) row_cipher: Arc<RowCipher>,
+    pub(super) row_cipher: Arc<SharedEncryptionState>,
 }
 
-impl Keyspace {
+impl EncryptedKeyspace {
     /// The underlying fjall keyspace, for flushes, compactions and ingestion. Its values are ciphertexts from
     /// [`Keyspace::encrypt`].
     #[must_use]
@@ -85,7 +85,7 @@ impl Keyspace {
 /// A row whose value is decrypted only on demand.
 pub struct EncryptedRow<'a> {
     raw: fjall::Guard,
-    row_cipher: &'a RowCipher,
+    row_cipher: &'a SharedEncryptionState,
 }
 
 impl EncryptedRow<'_> {

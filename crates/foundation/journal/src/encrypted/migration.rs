@@ -28,16 +28,16 @@ pub(super) fn register(database: &Arc<EncryptedDatabaseState>) {
 }
 
 /// An open database that may hold unencrypted values.
-pub struct PlaintextMigration(Arc<EncryptedDatabaseState>);
+pub struct PlaintextMigrationHandle(Arc<EncryptedDatabaseState>);
 
-impl PlaintextMigration {
+impl PlaintextMigrationHandle {
     /// This process's databases below a folder that may hold unencrypted values.
-    pub fn below(folder: &Path) -> Vec<PlaintextMigration> {
+    pub fn below(folder: &Path) -> Vec<PlaintextMigrationHandle> {
         let all = UNFINISHED.lock().unwrap_or_else(PoisonError::into_inner);
         all.iter()
             .filter_map(Weak::upgrade)
             .filter(|open| open.folder.starts_with(folder) && !open.mark.is_complete())
-            .map(PlaintextMigration)
+            .map(PlaintextMigrationHandle)
             .collect()
     }
 
@@ -104,10 +104,10 @@ impl PlaintextMigration {
 mod tests {
     use fjall::KeyspaceCreateOptions;
 
-    use quorate_cipher::{Cipher, Key};
+    use quorate_cipher::{Cipher, EncryptionKey};
 
     use super::*;
-    use crate::encrypted::Database;
+    use crate::encrypted::EncryptedDatabase;
 
     const ROWS: u32 = 20_000;
     const OLD: &str = "the-old-value";
@@ -126,7 +126,7 @@ mod tests {
         let temporary = tempfile::tempdir().unwrap();
         let folder = temporary.path();
         {
-            let db = crate::Database::open(folder, |builder| builder).unwrap();
+            let db = crate::SyncedDatabase::open(folder, |builder| builder).unwrap();
             let rows = db.keyspace("rows", KeyspaceCreateOptions::default).unwrap();
             (0..ROWS).for_each(|n| rows.insert(n.to_be_bytes(), OLD).unwrap());
             rows.rotate_memtable_and_wait().unwrap();
@@ -134,7 +134,8 @@ mod tests {
         }
         assert!(shows_old_values(folder));
         let open = || {
-            let db = Database::open(folder, &Cipher::ephemeral(), |builder| builder).unwrap();
+            let db =
+                EncryptedDatabase::open(folder, &Cipher::ephemeral(), |builder| builder).unwrap();
             (
                 db.keyspace("rows", KeyspaceCreateOptions::default).unwrap(),
                 db,
@@ -142,13 +143,17 @@ mod tests {
         };
         let wanted = |n: u32| [Some(OLD.as_bytes()), Some(b"new"), None][n as usize % 3];
         let (rows, db) = open();
-        PlaintextMigration::below(folder)[0]
+        PlaintextMigrationHandle::below(folder)[0]
             .step(rows.raw(), Bound::Unbounded)
             .unwrap();
         drop((rows, db));
         let (rows, db) = open();
         std::thread::scope(|threads| {
-            threads.spawn(|| PlaintextMigration::below(folder)[0].encrypt().unwrap());
+            threads.spawn(|| {
+                PlaintextMigrationHandle::below(folder)[0]
+                    .encrypt()
+                    .unwrap()
+            });
             for n in (0..ROWS).map(|n| n * 7_919 % ROWS).filter(|n| n % 3 > 0) {
                 let mut batch = db.batch();
                 match wanted(n) {
@@ -158,9 +163,14 @@ mod tests {
                 batch.commit().unwrap();
             }
         });
-        assert!(!shows_old_values(folder) && PlaintextMigration::below(folder).is_empty());
+        assert!(!shows_old_values(folder) && PlaintextMigrationHandle::below(folder).is_empty());
         drop((rows, db));
-        assert!(Database::open(folder, &Cipher::new(Key::random()), |builder| builder).is_err());
+        assert!(
+            EncryptedDatabase::open(folder, &Cipher::new(EncryptionKey::random()), |builder| {
+                builder
+            })
+            .is_err()
+        );
         let (rows, _db) = open();
         assert!((0..ROWS).all(|n| rows.get(n.to_be_bytes()).unwrap().as_deref() == wanted(n)));
         rows.raw().insert("forged", OLD).unwrap();

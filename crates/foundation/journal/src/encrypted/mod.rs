@@ -3,7 +3,7 @@
 //!
 //! Invariants
 //! - Every value is written encrypted, with its key as associated data.
-//! - A value that does not decrypt counts as an older release's plaintext until [`PlaintextMigration::encrypt`] has finished. Afterwards
+//! - A value that does not decrypt counts as an older release's plaintext until [`PlaintextMigrationHandle::encrypt`] has finished. Afterwards
 //!   it counts as corruption.
 
 #![expect(
@@ -15,6 +15,6 @@ mod database;
 mod keyspace;
 mod migration;
 
-pub use database::{Batch, Database, Snapshot};
-pub use keyspace::{EncryptedRow, Keyspace};
-pub use migration::PlaintextMigration;
+pub use database::{DatabaseReadSnapshot, EncryptedDatabase, EncryptedWriteBatch};
+pub use keyspace::{EncryptedKeyspace, EncryptedRow};
+pub use migration::PlaintextMigrationHandle;

@@ -22,7 +22,7 @@ use tokio::sync::oneshot;
 
 use super::MESSAGE_BYTES_MAX;
 use super::frame::{self, RpcFrame, RpcFrameKind};
-use super::server::{RpcPeer, RpcRouter};
+use super::server::{AuthenticatedRpcCaller, RpcRouter};
 
 /// Write timeout of a low-latency connection. Its messages fit into the socket's buffer, so a blocked write means that the peer
 /// has stopped reading.
@@ -100,7 +100,7 @@ impl BlockingRpcClient {
 pub(super) async fn serve(
     mut connection: BlockingFrameStream,
     router: Weak<RpcRouter>,
-    requester: RpcPeer,
+    requester: AuthenticatedRpcCaller,
 ) -> io::Result<()> {
     connection.socket.set_read_timeout(Some(IDLE_TIMEOUT))?;
     let _closing = SocketShutdownGuard(connection.socket.clone());
@@ -118,7 +118,7 @@ pub(super) async fn serve(
 fn answer_all(
     connection: &mut BlockingFrameStream,
     router: &Weak<RpcRouter>,
-    requester: &RpcPeer,
+    requester: &AuthenticatedRpcCaller,
     runtime: &Handle,
 ) -> io::Result<()> {
     loop {

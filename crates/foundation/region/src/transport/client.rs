@@ -19,13 +19,13 @@ use quorate_base::{BoxedFuture, NodeId};
 
 use super::blocking_connection::{BlockingFrameStream, BlockingRpcClient};
 use super::client_connection::{RpcClientConnection, RpcConnectionHandle, RpcRequestError};
+use super::connection_cache::CachedPeerConnection;
 use super::duplex;
-use super::peer::CachedPeerConnection;
 use super::same_host;
 use super::server::NOT_COUNTED;
 use super::tls::{LANE_PROTOCOL, client_config};
-use crate::directory::CachedNodeDirectory;
 use crate::identity::{IdentityError, ProcessIdentity, node_name};
+use crate::node_directory::CachedNodeDirectory;
 
 /// Longest wait for a connection and its handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -260,8 +260,10 @@ impl RpcClient {
         if is_near(&stream)? {
             let near = async {
                 let ticket = self.call(node, address, same_host::LANE_METHOD, &(), CONNECT_TIMEOUT);
-                same_host::SameHostTicket::connect(&ticket.await.map_err(std::io::Error::other)?)
-                    .await
+                same_host::SameHostConnectionInfo::connect(
+                    &ticket.await.map_err(std::io::Error::other)?,
+                )
+                .await
             };
             match near.await {
                 Ok(near) => return BlockingFrameStream::over_unix(near),

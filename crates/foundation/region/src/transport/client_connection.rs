@@ -86,7 +86,7 @@ impl RpcClientConnection {
         let (say, said) = oneshot::channel();
         self.waiting().insert(call, say);
         // Register the call before sending it, so that a fast response finds its waiter.
-        let asking = PendingCallGuard { link: self, call };
+        let asking = ClientCallGuard { link: self, call };
         let (length, method) = method_head(method);
         let put = self
             .outbox
@@ -137,19 +137,19 @@ impl Drop for ConnectionEndGuard {
 }
 
 /// A guard for a pending RPC. Dropping it cancels the call.
-struct PendingCallGuard<'a> {
+struct ClientCallGuard<'a> {
     link: &'a RpcClientConnection,
     call: u64,
 }
 
-impl PendingCallGuard<'_> {
+impl ClientCallGuard<'_> {
     /// Removes the RPC from the connection's pending calls, without sending the server a cancellation.
     fn forget(&self) {
         self.link.waiting().remove(&self.call);
     }
 }
 
-impl Drop for PendingCallGuard<'_> {
+impl Drop for ClientCallGuard<'_> {
     fn drop(&mut self) {
         if self.link.waiting().remove(&self.call).is_some() {
             // A connection that has ended, or is full, needs no cancellation.

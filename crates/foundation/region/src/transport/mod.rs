@@ -9,9 +9,9 @@
 mod blocking_connection;
 mod client;
 mod client_connection;
+mod connection_cache;
 mod duplex;
 mod frame;
-mod peer;
 mod same_host;
 mod server;
 mod server_connection;
@@ -19,7 +19,7 @@ mod tls;
 
 pub use blocking_connection::BlockingRpcClient;
 pub use client::{RpcClient, RpcError};
-pub use server::{RpcPeer, RpcRouter, RpcServer};
+pub use server::{AuthenticatedRpcCaller, RpcRouter, RpcServer};
 
 /// Largest request or response. Raft snapshots go in smaller pieces.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 20;

@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
 use super::client_connection::{RpcClientConnection, RpcConnectionHandle};
-use super::server::RpcPeer;
+use super::server::AuthenticatedRpcCaller;
 
 /// The RPC method that gives a caller on the same host a Unix socket's name, and a one-time token for connecting to it.
 pub(super) const METHOD: &str = "region/near";
@@ -34,22 +34,22 @@ const WORD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum outstanding one-time tokens.
 const WORDS_MAX: usize = 1_024;
 
-type OneTimeToken = [u8; 32];
+type SameHostToken = [u8; 32];
 
 /// This process's same-host RPC listeners by socket name, each with the queue from which it accepts in-memory connections.
-static OWN_DOORS: Mutex<BTreeMap<OneTimeToken, mpsc::UnboundedSender<DuplexStream>>> =
+static OWN_DOORS: Mutex<BTreeMap<SameHostToken, mpsc::UnboundedSender<DuplexStream>>> =
     Mutex::new(BTreeMap::new());
 
 /// The details for a same-host connection: the Unix socket's name, the caller's one-time token, and the value that authenticates
 /// the server.
 #[derive(Serialize, Deserialize)]
-pub(super) struct SameHostTicket {
-    name: OneTimeToken,
-    opens: OneTimeToken,
-    answer: OneTimeToken,
+pub(super) struct SameHostConnectionInfo {
+    name: SameHostToken,
+    opens: SameHostToken,
+    answer: SameHostToken,
 }
 
-impl SameHostTicket {
+impl SameHostConnectionInfo {
     pub(super) async fn connect(&self) -> io::Result<UnixStream> {
         self.enter(UnixStream::connect(path(&self.name)).await?)
             .await
@@ -64,7 +64,7 @@ impl SameHostTicket {
 
     async fn enter<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S) -> io::Result<S> {
         stream.write_all(&self.opens).await?;
-        let mut answer = OneTimeToken::default();
+        let mut answer = SameHostToken::default();
         stream.read_exact(&mut answer).await?;
         if answer == self.answer {
             Ok(stream)
@@ -75,29 +75,29 @@ impl SameHostTicket {
 }
 
 /// An abstract Unix socket name, in tokio's notation.
-fn path(name: &OneTimeToken) -> String {
+fn path(name: &SameHostToken) -> String {
     format!("\0quorate-{}", hex::encode(name))
 }
 
 /// A same-host RPC client that got a one-time token, and has not connected yet.
 struct ExpectedLocalClient {
-    requester: RpcPeer,
-    answer: OneTimeToken,
+    requester: AuthenticatedRpcCaller,
+    answer: SameHostToken,
     since: Instant,
 }
 
 /// The Unix socket listener for callers on this host.
 #[derive(Clone)]
-pub(super) struct LocalListener {
-    name: OneTimeToken,
+pub(super) struct SameHostListener {
+    name: SameHostToken,
     listener: Arc<UnixListener>,
-    awaited: Arc<Mutex<HashMap<OneTimeToken, ExpectedLocalClient>>>,
+    awaited: Arc<Mutex<HashMap<SameHostToken, ExpectedLocalClient>>>,
 }
 
-impl LocalListener {
-    pub(super) fn open() -> io::Result<LocalListener> {
+impl SameHostListener {
+    pub(super) fn open() -> io::Result<SameHostListener> {
         let name = rand::random();
-        Ok(LocalListener {
+        Ok(SameHostListener {
             name,
             listener: Arc::new(UnixListener::bind(path(&name))?),
             awaited: Arc::default(),
@@ -105,8 +105,11 @@ impl LocalListener {
     }
 
     /// Issues a one-time token to a caller.
-    pub(super) fn expect(&self, requester: RpcPeer) -> Result<SameHostTicket, String> {
-        let ticket = SameHostTicket {
+    pub(super) fn expect(
+        &self,
+        requester: AuthenticatedRpcCaller,
+    ) -> Result<SameHostConnectionInfo, String> {
+        let ticket = SameHostConnectionInfo {
             name: self.name,
             opens: rand::random(),
             answer: rand::random(),
@@ -142,8 +145,8 @@ impl LocalListener {
     pub(super) async fn admit(
         &self,
         stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-    ) -> Option<RpcPeer> {
-        let mut word = OneTimeToken::default();
+    ) -> Option<AuthenticatedRpcCaller> {
+        let mut word = SameHostToken::default();
         timeout(WORD_TIMEOUT, stream.read_exact(&mut word))
             .await
             .ok()?
@@ -162,7 +165,8 @@ impl LocalListener {
 pub(super) async fn find(link: &RpcClientConnection) -> Option<RpcConnectionHandle> {
     let found = timeout(WORD_TIMEOUT, async {
         let answer = link.ask(METHOD, &[]).await.map_err(io::Error::other)?;
-        let ticket: SameHostTicket = postcard::from_bytes(&answer).map_err(io::Error::other)?;
+        let ticket: SameHostConnectionInfo =
+            postcard::from_bytes(&answer).map_err(io::Error::other)?;
         if let Some(pipe) = ticket.pipe() {
             let (reader, writer) = tokio::io::split(ticket.enter(pipe).await?);
             return io::Result::Ok(RpcClientConnection::over(reader, writer));

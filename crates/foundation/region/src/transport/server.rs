@@ -21,11 +21,11 @@ use quorate_base::{BoxedFuture, NodeId, RegionName};
 
 use super::blocking_connection::{self, BlockingFrameStream};
 use super::duplex;
-use super::same_host::{self, LocalListener};
+use super::same_host::{self, SameHostListener};
 use super::server_connection::RpcServerConnection;
 use super::tls::{LANE_PROTOCOL, server_config};
-use crate::directory::CachedNodeDirectory;
 use crate::identity::{IdentityError, NEIGHBOUR_SUFFIX, ProcessIdentity, node_name, peer_name};
+use crate::node_directory::CachedNodeDirectory;
 
 /// Longest wait for a caller's handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,14 +35,14 @@ pub(super) const NOT_COUNTED: &str = "this process's certificate does not count 
 
 /// The caller of an RPC: a process of the region or a linked region, proven by its certificate.
 #[derive(Clone)]
-pub struct RpcPeer {
+pub struct AuthenticatedRpcCaller {
     certificate: Arc<CertificateDer<'static>>,
     neighbour: Option<RegionName>,
     is_on_lane: bool,
 }
 
-impl RpcPeer {
-    fn new(certificate: CertificateDer<'static>) -> RpcPeer {
+impl AuthenticatedRpcCaller {
+    fn new(certificate: CertificateDer<'static>) -> AuthenticatedRpcCaller {
         let neighbour = EndEntityCert::try_from(&certificate)
             .ok()
             .and_then(|parsed| {
@@ -53,15 +53,15 @@ impl RpcPeer {
                     .parse()
                     .ok()
             });
-        RpcPeer {
+        AuthenticatedRpcCaller {
             certificate: Arc::new(certificate),
             neighbour,
             is_on_lane: false,
         }
     }
 
-    fn on_lane(self) -> RpcPeer {
-        RpcPeer {
+    fn on_lane(self) -> AuthenticatedRpcCaller {
+        AuthenticatedRpcCaller {
             is_on_lane: true,
             ..self
         }
@@ -102,7 +102,7 @@ impl RpcPeer {
 }
 
 pub(super) type RpcHandlerFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send>>;
-type RpcHandler = Box<dyn Fn(RpcPeer, Bytes) -> RpcHandlerFuture + Send + Sync>;
+type RpcHandler = Box<dyn Fn(AuthenticatedRpcCaller, Bytes) -> RpcHandlerFuture + Send + Sync>;
 
 /// A node's RPC handlers, by method name.
 #[derive(Default)]
@@ -120,7 +120,7 @@ impl RpcRouter {
     where
         Q: DeserializeOwned + Send + 'static,
         A: Serialize,
-        F: Fn(RpcPeer, Q) -> Fut + Send + Sync + 'static,
+        F: Fn(AuthenticatedRpcCaller, Q) -> Fut + Send + Sync + 'static,
         Fut: Future<Output = Result<A, String>> + Send + 'static,
     {
         let handler: RpcHandler = Box::new(move |requester, body| {
@@ -146,7 +146,7 @@ impl RpcRouter {
     pub(super) fn handle(
         &self,
         method: &[u8],
-        requester: RpcPeer,
+        requester: AuthenticatedRpcCaller,
         question: Bytes,
     ) -> Option<RpcHandlerFuture> {
         if let Some(why) = self.refusal {
@@ -199,7 +199,7 @@ impl RpcServer {
     /// Answers calls until the future is dropped.
     pub fn serve(self, mut router: RpcRouter) -> BoxedFuture<'static, ()> {
         Box::pin(async move {
-            let listener = match LocalListener::open() {
+            let listener = match SameHostListener::open() {
                 Ok(listener) => Some(listener),
                 Err(e) => {
                     tracing::warn!(error = %e, "processes of this host are called over TLS");
@@ -208,9 +208,12 @@ impl RpcServer {
             };
             if let Some(listener) = listener.clone() {
                 let for_lanes = listener.clone();
-                router.on(same_host::LANE_METHOD, move |requester: RpcPeer, (): ()| {
-                    std::future::ready(for_lanes.expect(requester.on_lane()))
-                });
+                router.on(
+                    same_host::LANE_METHOD,
+                    move |requester: AuthenticatedRpcCaller, (): ()| {
+                        std::future::ready(for_lanes.expect(requester.on_lane()))
+                    },
+                );
                 router.offer_to_neighbours(same_host::METHOD);
                 router.on(same_host::METHOD, move |requester, (): ()| {
                     std::future::ready(listener.expect(requester))
@@ -246,7 +249,7 @@ impl RpcServer {
 }
 
 /// Accepts RPC connections over Unix sockets and in-process pipes. Such a caller must first have got a token over TLS.
-async fn serve_same_host(listener: Option<LocalListener>, answers: Arc<RpcServerState>) {
+async fn serve_same_host(listener: Option<SameHostListener>, answers: Arc<RpcServerState>) {
     let Some(listener) = listener else {
         return std::future::pending().await;
     };
@@ -256,7 +259,7 @@ async fn serve_same_host(listener: Option<LocalListener>, answers: Arc<RpcServer
     );
 }
 
-async fn serve_pipes(listener: &LocalListener, answers: &Arc<RpcServerState>) {
+async fn serve_pipes(listener: &SameHostListener, answers: &Arc<RpcServerState>) {
     let mut pipes = listener.pipes();
     while let Some(mut pipe) = pipes.recv().await {
         let listener = listener.clone();
@@ -270,7 +273,7 @@ async fn serve_pipes(listener: &LocalListener, answers: &Arc<RpcServerState>) {
     }
 }
 
-async fn serve_sockets(listener: &LocalListener, answers: &Arc<RpcServerState>) {
+async fn serve_sockets(listener: &SameHostListener, answers: &Arc<RpcServerState>) {
     loop {
         match listener.accept().await {
             Ok(mut stream) => {
@@ -321,7 +324,7 @@ async fn serve_connection(
         .1
         .peer_certificates()
         .and_then(|chain| chain.first().cloned());
-    let requester = certificate.map(|c| RpcPeer::new(c.into_owned()));
+    let requester = certificate.map(|c| AuthenticatedRpcCaller::new(c.into_owned()));
     let Some(requester) =
         requester.filter(|requester| requester.is_of(region) || requester.neighbour.is_some())
     else {
@@ -352,7 +355,7 @@ impl RpcServerState {
     async fn answer_blocking_calls(
         &self,
         connection: io::Result<BlockingFrameStream>,
-        requester: RpcPeer,
+        requester: AuthenticatedRpcCaller,
     ) {
         let certificate = requester.certificate.clone();
         if requester.neighbour.is_some() || !self.directory.accepts(&certificate) {
@@ -372,7 +375,7 @@ impl RpcServerState {
         &self,
         reader: impl AsyncRead + Unpin,
         writer: impl AsyncWrite + Unpin,
-        requester: RpcPeer,
+        requester: AuthenticatedRpcCaller,
         peer: Option<SocketAddr>,
     ) {
         let certificate = requester.certificate.clone();

@@ -11,19 +11,19 @@ use tokio::task::AbortHandle;
 use super::MESSAGE_BYTES_MAX;
 use super::duplex::FrameOutbox;
 use super::frame::{self, RpcFrame, RpcFrameKind};
-use super::server::{RpcHandlerFuture, RpcPeer, RpcRouter};
+use super::server::{AuthenticatedRpcCaller, RpcHandlerFuture, RpcRouter};
 
 /// Maximum in-flight calls on one connection.
 const CALLS_MAX: usize = 4_096;
 
 /// The state that a connection's calls share.
 #[derive(Default)]
-struct InFlightCalls {
+struct ServerCallTable {
     outbox: FrameOutbox,
     running: Mutex<HashMap<u64, AbortHandle>>,
 }
 
-impl InFlightCalls {
+impl ServerCallTable {
     fn running(&self) -> MutexGuard<'_, HashMap<u64, AbortHandle>> {
         self.running.lock().expect("no holder panics")
     }
@@ -49,12 +49,15 @@ impl InFlightCalls {
 /// the tasks.
 pub(super) struct RpcServerConnection {
     router: Arc<RpcRouter>,
-    requester: RpcPeer,
-    calls: Arc<InFlightCalls>,
+    requester: AuthenticatedRpcCaller,
+    calls: Arc<ServerCallTable>,
 }
 
 impl RpcServerConnection {
-    pub(super) fn new(router: Arc<RpcRouter>, requester: RpcPeer) -> RpcServerConnection {
+    pub(super) fn new(
+        router: Arc<RpcRouter>,
+        requester: AuthenticatedRpcCaller,
+    ) -> RpcServerConnection {
         RpcServerConnection {
             router,
             requester,
@@ -125,8 +128,8 @@ impl Drop for RpcServerConnection {
     }
 }
 
-async fn wait(calls: Arc<InFlightCalls>, call: u64, handling: RpcHandlerFuture) {
-    let mut given_up = InFlightCallGuard {
+async fn wait(calls: Arc<ServerCallTable>, call: u64, handling: RpcHandlerFuture) {
+    let mut given_up = ServerCallGuard {
         calls: &calls,
         call,
         said: false,
@@ -137,13 +140,13 @@ async fn wait(calls: Arc<InFlightCalls>, call: u64, handling: RpcHandlerFuture) 
 }
 
 /// A guard that unregisters a call. If the handler panicked or was aborted, it tells the client that no response will come.
-struct InFlightCallGuard<'a> {
-    calls: &'a InFlightCalls,
+struct ServerCallGuard<'a> {
+    calls: &'a ServerCallTable,
     call: u64,
     said: bool,
 }
 
-impl Drop for InFlightCallGuard<'_> {
+impl Drop for ServerCallGuard<'_> {
     fn drop(&mut self) {
         self.calls.running().remove(&self.call);
         if !self.said {

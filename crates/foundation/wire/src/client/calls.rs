@@ -9,14 +9,14 @@ use serde_json::Value;
 use quorate_base::{AccountId, RegionName};
 
 use crate::client::response_tree::{from_xml, text};
-use crate::service::{AwsService, VerifiedCall};
+use crate::service::{AuthenticatedApiCall, AwsService};
 
 /// A service that speaks AWS's Query protocol: its SigV4 signing name and its API version.
-pub type QueryApiId = (&'static str, &'static str);
+pub type QueryServiceVersion = (&'static str, &'static str);
 /// RDS.
-pub const RDS: QueryApiId = ("rds", "2014-10-31");
+pub const RDS: QueryServiceVersion = ("rds", "2014-10-31");
 /// ElastiCache.
-pub const CACHES: QueryApiId = ("elasticache", "2015-02-02");
+pub const CACHES: QueryServiceVersion = ("elasticache", "2015-02-02");
 
 /// The APIs of one region, as one account calls them.
 pub struct InProcessClient<'a> {
@@ -46,7 +46,7 @@ impl InProcessClient<'_> {
     /// Calls an action of a Query API, and returns its result.
     pub async fn query(
         &self,
-        (service, version): QueryApiId,
+        (service, version): QueryServiceVersion,
         action: &str,
         parameters: &[(&str, &str)],
     ) -> Result<Value, ServiceErrorResponse> {
@@ -132,7 +132,7 @@ impl InProcessClient<'_> {
             .services
             .iter()
             .find(|service| service.signing_name() == name);
-        let call = VerifiedCall {
+        let call = AuthenticatedApiCall {
             region: self.region.clone(),
             account: self.account.clone(),
             access_key: String::new(),

@@ -3,5 +3,5 @@
 mod calls;
 mod response_tree;
 
-pub use calls::{CACHES, InProcessClient, QueryApiId, RDS, ServiceErrorResponse};
+pub use calls::{CACHES, InProcessClient, QueryServiceVersion, RDS, ServiceErrorResponse};
 pub use response_tree::{at, from_xml, text, texts};

@@ -2,11 +2,11 @@
 
 use http::HeaderMap;
 
-use crate::error::FrontDoorError;
+use crate::error::ApiListenerError;
 use crate::sigv4::errors;
 
 /// Decoded names and values of a query string, in the order in which they came.
-pub(crate) type QueryPairs = Vec<(Vec<u8>, Vec<u8>)>;
+pub(crate) type DecodedQueryString = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// Splits a request target into its path and its query string.
 pub(crate) fn split_target(target: &str) -> (&str, &str) {
@@ -17,7 +17,7 @@ pub(crate) fn split_target(target: &str) -> (&str, &str) {
 ///
 /// # Errors
 /// `MalformedQueryString` when an escape is cut short or is not hexadecimal.
-pub(crate) fn decode_query(query: &str) -> Result<QueryPairs, FrontDoorError> {
+pub(crate) fn decode_query(query: &str) -> Result<DecodedQueryString, ApiListenerError> {
     query
         .split('&')
         .filter(|pair| !pair.is_empty())
@@ -28,7 +28,7 @@ pub(crate) fn decode_query(query: &str) -> Result<QueryPairs, FrontDoorError> {
         .collect()
 }
 
-fn decode(text: &str) -> Result<Vec<u8>, FrontDoorError> {
+fn decode(text: &str) -> Result<Vec<u8>, ApiListenerError> {
     let digit = |byte: Option<u8>| {
         let value = byte.and_then(|b| char::from(b).to_digit(16));
         value.ok_or_else(errors::malformed_query)
@@ -90,7 +90,7 @@ pub(crate) fn canonical_path(path: &str) -> String {
 }
 
 /// The query string sorted by encoded name, then value, without the signature itself.
-pub(crate) fn canonical_query(query: &QueryPairs) -> String {
+pub(crate) fn canonical_query(query: &DecodedQueryString) -> String {
     let mut pairs: Vec<(String, String)> = query
         .iter()
         .filter(|(name, _)| name != b"X-Amz-Signature")
@@ -146,7 +146,7 @@ pub(crate) fn canonical_headers(names: &[String], headers: &HeaderMap) -> Vec<u8
 pub(crate) fn canonical_request(
     method: &str,
     path: &str,
-    query: &QueryPairs,
+    query: &DecodedQueryString,
     signed_headers: &[String],
     headers: &HeaderMap,
     body_hash: &str,

@@ -2,9 +2,9 @@
 
 use http::HeaderMap;
 
-use crate::error::FrontDoorError;
+use crate::error::ApiListenerError;
 use crate::sigv4::canonical::{decode_query, split_target};
-use crate::sigv4::errors::{self, RequestTime};
+use crate::sigv4::errors::{self, SignatureTimestamp};
 
 pub(crate) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const TERMINATOR: &str = "aws4_request";
@@ -58,7 +58,7 @@ impl CredentialScope {
         format!("{day}/{region}/{service}/{TERMINATOR}")
     }
 
-    fn read(text: &str) -> Result<CredentialScope, FrontDoorError> {
+    fn read(text: &str) -> Result<CredentialScope, ApiListenerError> {
         let parts: Vec<&str> = text.split('/').collect();
         let [access_key, day, region, service, terminator] = parts[..] else {
             return Err(errors::incomplete(format!(
@@ -87,7 +87,7 @@ pub struct ClaimedSignature {
     /// Key, day, region and service.
     pub scope: CredentialScope,
     /// When the client says that it signed.
-    pub signed_at: RequestTime,
+    pub signed_at: SignatureTimestamp,
     /// Names of the signed headers, in the client's order.
     pub signed_headers: Vec<String>,
     /// How long a presigned request holds, in seconds; none for header signing.
@@ -103,7 +103,7 @@ impl ClaimedSignature {
     /// `MissingAuthenticationToken` when there is none, `IncompleteSignature` when a part is missing
     /// or misspelt, `SignatureDoesNotMatch`
     /// when its scope contradicts its date.
-    pub fn read(target: &str, headers: &HeaderMap) -> Result<ClaimedSignature, FrontDoorError> {
+    pub fn read(target: &str, headers: &HeaderMap) -> Result<ClaimedSignature, ApiListenerError> {
         let query = decode_query(split_target(target).1)?;
         let in_query = query.iter().any(|(name, _)| name == b"X-Amz-Algorithm");
         let in_header = headers.contains_key(http::header::AUTHORIZATION);
@@ -121,7 +121,7 @@ impl ClaimedSignature {
         presented.check_scope()
     }
 
-    fn check_scope(self) -> Result<ClaimedSignature, FrontDoorError> {
+    fn check_scope(self) -> Result<ClaimedSignature, ApiListenerError> {
         let day = self.signed_at.day();
         if self.scope.day != day {
             return Err(errors::does_not_match(format!(
@@ -156,7 +156,7 @@ pub fn session_token(target: &str, headers: &HeaderMap) -> Option<String> {
     Some(String::from_utf8_lossy(&token).into_owned())
 }
 
-fn read_header(headers: &HeaderMap) -> Result<ClaimedSignature, FrontDoorError> {
+fn read_header(headers: &HeaderMap) -> Result<ClaimedSignature, ApiListenerError> {
     let text = single(headers, "authorization")?.unwrap_or_default();
     let (algorithm, parameters) = text.split_once(' ').unwrap_or((text, ""));
     if algorithm != ALGORITHM {
@@ -209,9 +209,9 @@ fn read_header(headers: &HeaderMap) -> Result<ClaimedSignature, FrontDoorError> 
         return Err(errors::incomplete(missing.trim_end()));
     };
     let signed_at = if amz_date.is_some() {
-        RequestTime::from_basic(date)
+        SignatureTimestamp::from_basic(date)
     } else {
-        RequestTime::from_date_header(date)
+        SignatureTimestamp::from_date_header(date)
     };
     Ok(ClaimedSignature {
         scope: CredentialScope::read(credential)?,
@@ -222,8 +222,8 @@ fn read_header(headers: &HeaderMap) -> Result<ClaimedSignature, FrontDoorError> 
     })
 }
 
-fn read_query(query: &[(Vec<u8>, Vec<u8>)]) -> Result<ClaimedSignature, FrontDoorError> {
-    let value = |wanted: &str| -> Result<Option<String>, FrontDoorError> {
+fn read_query(query: &[(Vec<u8>, Vec<u8>)]) -> Result<ClaimedSignature, ApiListenerError> {
+    let value = |wanted: &str| -> Result<Option<String>, ApiListenerError> {
         let mut found = query
             .iter()
             .filter(|(name, _)| name == wanted.as_bytes())
@@ -267,7 +267,7 @@ fn read_query(query: &[(Vec<u8>, Vec<u8>)]) -> Result<ClaimedSignature, FrontDoo
     };
     Ok(ClaimedSignature {
         scope: CredentialScope::read(&required("X-Amz-Credential")?)?,
-        signed_at: RequestTime::from_basic(&date).ok_or_else(|| bad_date(&date))?,
+        signed_at: SignatureTimestamp::from_basic(&date).ok_or_else(|| bad_date(&date))?,
         signed_headers: names(&required("X-Amz-SignedHeaders")?),
         presigned_seconds: Some(presigned_seconds.unwrap_or(errors::SKEW_SECONDS_MAX)),
         signature: required("X-Amz-Signature")?,
@@ -279,7 +279,7 @@ fn names(text: &str) -> Vec<String> {
 }
 
 /// The one value of a header that may come once only.
-fn single<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, FrontDoorError> {
+fn single<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, ApiListenerError> {
     let mut values = headers.get_all(name).iter();
     let Some(first) = values.next() else {
         return Ok(None);
@@ -292,7 +292,7 @@ fn single<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, Fro
     })
 }
 
-fn bad_date(text: &str) -> FrontDoorError {
+fn bad_date(text: &str) -> ApiListenerError {
     errors::incomplete(format!(
         "Date must be in ISO-8601 'basic format'. Got '{text}'. See \
          http://en.wikipedia.org/wiki/ISO_8601"

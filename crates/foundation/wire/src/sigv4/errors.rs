@@ -2,25 +2,25 @@
 
 use http::StatusCode;
 
-use crate::error::FrontDoorError;
+use crate::error::ApiListenerError;
 
 /// Seconds by which a client's clock may be off, either way.
 pub(crate) const SKEW_SECONDS_MAX: i64 = 5 * 60;
 
 /// A request's date as signatures spell it, `20150830T123600Z`, with whole seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct RequestTime(pub(crate) i64);
+pub struct SignatureTimestamp(pub(crate) i64);
 
-impl RequestTime {
+impl SignatureTimestamp {
     /// The instant `seconds` after the Unix epoch.
     #[must_use]
-    pub fn from_unix_seconds(seconds: i64) -> RequestTime {
-        RequestTime(seconds)
+    pub fn from_unix_seconds(seconds: i64) -> SignatureTimestamp {
+        SignatureTimestamp(seconds)
     }
 
     /// Reads the basic form of ISO 8601 (`YYYYMMDD'T'HHMMSS'Z'`); none when it is anything else.
     #[must_use]
-    pub fn from_basic(text: &str) -> Option<RequestTime> {
+    pub fn from_basic(text: &str) -> Option<SignatureTimestamp> {
         let bytes = text.as_bytes();
         if bytes.len() != 16 || bytes[8] != b'T' || bytes[15] != b'Z' {
             return None;
@@ -44,15 +44,15 @@ impl RequestTime {
             .ok()?
             .to_zoned_datetime(jiff::tz::TimeZone::UTC)
             .ok()?;
-        Some(RequestTime(zoned.timestamp().as_second()))
+        Some(SignatureTimestamp(zoned.timestamp().as_second()))
     }
 
     /// Reads the value of a `Date` header: the basic form, or that of HTTP.
     #[must_use]
-    pub(crate) fn from_date_header(text: &str) -> Option<RequestTime> {
-        RequestTime::from_basic(text).or_else(|| {
+    pub(crate) fn from_date_header(text: &str) -> Option<SignatureTimestamp> {
+        SignatureTimestamp::from_basic(text).or_else(|| {
             let zoned = jiff::fmt::rfc2822::parse(text).ok()?;
-            Some(RequestTime(zoned.timestamp().as_second()))
+            Some(SignatureTimestamp(zoned.timestamp().as_second()))
         })
     }
 
@@ -73,13 +73,13 @@ impl RequestTime {
         basic
     }
 
-    pub(crate) fn plus(self, seconds: i64) -> RequestTime {
-        RequestTime(self.0.saturating_add(seconds))
+    pub(crate) fn plus(self, seconds: i64) -> SignatureTimestamp {
+        SignatureTimestamp(self.0.saturating_add(seconds))
     }
 }
 
-fn refusal(status: StatusCode, code: &'static str, message: String) -> FrontDoorError {
-    FrontDoorError {
+fn refusal(status: StatusCode, code: &'static str, message: String) -> ApiListenerError {
+    ApiListenerError {
         status,
         code,
         message,
@@ -87,13 +87,13 @@ fn refusal(status: StatusCode, code: &'static str, message: String) -> FrontDoor
 }
 
 /// The request carries no signature.
-pub(crate) fn missing_token() -> FrontDoorError {
+pub(crate) fn missing_token() -> ApiListenerError {
     let message = String::from("Request is missing Authentication Token");
     refusal(StatusCode::FORBIDDEN, "MissingAuthenticationToken", message)
 }
 
 /// A part of the signature is missing or misspelt.
-pub(crate) fn incomplete(message: impl Into<String>) -> FrontDoorError {
+pub(crate) fn incomplete(message: impl Into<String>) -> ApiListenerError {
     refusal(
         StatusCode::BAD_REQUEST,
         "IncompleteSignature",
@@ -102,19 +102,19 @@ pub(crate) fn incomplete(message: impl Into<String>) -> FrontDoorError {
 }
 
 /// The query string cannot be decoded.
-pub(crate) fn malformed_query() -> FrontDoorError {
+pub(crate) fn malformed_query() -> ApiListenerError {
     let message = String::from("The query string contains a syntax error.");
     refusal(StatusCode::NOT_FOUND, "MalformedQueryString", message)
 }
 
 /// The access key is not known.
-pub(crate) fn unknown_key() -> FrontDoorError {
+pub(crate) fn unknown_key() -> ApiListenerError {
     let message = String::from("The security token included in the request is invalid.");
     refusal(StatusCode::FORBIDDEN, "InvalidClientTokenId", message)
 }
 
 /// The error for a request whose signature differs from the one that the gateway computed.
-pub(crate) fn mismatch() -> FrontDoorError {
+pub(crate) fn mismatch() -> ApiListenerError {
     does_not_match(
         "The request signature we calculated does not match the signature you provided. Check \
          your AWS Secret Access Key and signing method. Consult the service documentation for \
@@ -123,7 +123,7 @@ pub(crate) fn mismatch() -> FrontDoorError {
 }
 
 /// Builds a `SignatureDoesNotMatch` error with this message.
-pub(crate) fn does_not_match(message: impl Into<String>) -> FrontDoorError {
+pub(crate) fn does_not_match(message: impl Into<String>) -> ApiListenerError {
     refusal(
         StatusCode::FORBIDDEN,
         "SignatureDoesNotMatch",
@@ -132,7 +132,7 @@ pub(crate) fn does_not_match(message: impl Into<String>) -> FrontDoorError {
 }
 
 /// The error for a signature that is too old.
-pub(crate) fn expired(signed: RequestTime, now: RequestTime) -> FrontDoorError {
+pub(crate) fn expired(signed: SignatureTimestamp, now: SignatureTimestamp) -> ApiListenerError {
     does_not_match(format!(
         "Signature expired: {} is now earlier than {} ({} - {} min.)",
         signed.to_basic(),
@@ -143,7 +143,10 @@ pub(crate) fn expired(signed: RequestTime, now: RequestTime) -> FrontDoorError {
 }
 
 /// The error for a signature dated in the future.
-pub(crate) fn not_yet_current(signed: RequestTime, now: RequestTime) -> FrontDoorError {
+pub(crate) fn not_yet_current(
+    signed: SignatureTimestamp,
+    now: SignatureTimestamp,
+) -> ApiListenerError {
     does_not_match(format!(
         "Signature not yet current: {} is still later than {} ({} + {} min.)",
         signed.to_basic(),
@@ -154,20 +157,20 @@ pub(crate) fn not_yet_current(signed: RequestTime, now: RequestTime) -> FrontDoo
 }
 
 /// A presigned request past its `X-Amz-Expires`.
-pub(crate) fn presigned_expired() -> FrontDoorError {
+pub(crate) fn presigned_expired() -> ApiListenerError {
     let message = String::from("Request has expired.");
     refusal(StatusCode::BAD_REQUEST, "RequestExpired", message)
 }
 
 /// The error for an `x-amz-*` header that the signature does not cover, and that could have been added in transit.
-pub(crate) fn header_not_signed(name: &str) -> FrontDoorError {
+pub(crate) fn header_not_signed(name: &str) -> ApiListenerError {
     let message =
         format!("There were headers present in the request which were not signed: {name}");
     refusal(StatusCode::FORBIDDEN, "AccessDenied", message)
 }
 
 /// The error for a body whose hash differs from `x-amz-content-sha256`.
-pub(crate) fn body_hash_mismatch() -> FrontDoorError {
+pub(crate) fn body_hash_mismatch() -> ApiListenerError {
     let message = String::from(
         "The provided 'x-amz-content-sha256' header does not match what was computed.",
     );
@@ -179,7 +182,7 @@ pub(crate) fn body_hash_mismatch() -> FrontDoorError {
 }
 
 /// The error for a chunked upload whose body does not match the chunks that its headers announce.
-pub(crate) fn bad_chunks(why: &str) -> FrontDoorError {
+pub(crate) fn bad_chunks(why: &str) -> ApiListenerError {
     refusal(
         StatusCode::BAD_REQUEST,
         "IncompleteBody",
@@ -188,7 +191,7 @@ pub(crate) fn bad_chunks(why: &str) -> FrontDoorError {
 }
 
 /// The error for a body that is signed chunk by chunk, which only S3 accepts.
-pub(crate) fn streaming_payload() -> FrontDoorError {
+pub(crate) fn streaming_payload() -> ApiListenerError {
     let message = String::from(
         "Chunk-signed payloads (x-amz-content-sha256: STREAMING-...) are not supported; sign the \
          SHA-256 of the whole body.",

@@ -8,7 +8,7 @@
 //! IAM user guide; the sentences of refusals are those that AWS answers.
 //!
 //! ```text
-//! headers, target ──► Presented ──► canonical request ──► string to sign ──► HMAC ──► compare
+//! headers, target ──► signature ──► canonical request ──► string to sign ──► HMAC ──► compare
 //!                     (scope, date,                                          ▲
 //!                      signed headers)                secret ──► signing key ┘ (kept, bounded)
 //! ```
@@ -16,16 +16,16 @@
 mod canonical;
 mod claimed_signature;
 mod errors;
+pub mod login_token;
 mod payload;
 mod signing_key;
-pub mod token;
 mod verify;
 
 #[cfg(test)]
 mod tests;
 
 pub use claimed_signature::{ClaimedSignature, CredentialScope, session_token};
-pub use errors::RequestTime;
+pub use errors::SignatureTimestamp;
 pub use payload::{CONTENT_SHA256, PayloadVerifier, UNSIGNED_PAYLOAD};
 pub use signing_key::SecretAccessKey;
 pub use verify::{SignatureVerifier, SignedRequest, VerifiedSignature, sign};

@@ -6,10 +6,10 @@ use proptest::prelude::*;
 use quorate_base::UnixMillis;
 
 use super::{
-    CredentialScope, RequestTime, SecretAccessKey, SignatureVerifier, SignedRequest,
+    CredentialScope, SecretAccessKey, SignatureTimestamp, SignatureVerifier, SignedRequest,
     VerifiedSignature, sign,
 };
-use crate::error::FrontDoorError;
+use crate::error::ApiListenerError;
 
 const SECRET: &str = "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY";
 
@@ -91,8 +91,8 @@ impl OwnedSignedRequest {
         self.with("authorization", &changed)
     }
 
-    fn verify_at(&self, seconds_later: i64) -> Result<VerifiedSignature, FrontDoorError> {
-        let signed = RequestTime::from_basic("20150830T123600Z").unwrap();
+    fn verify_at(&self, seconds_later: i64) -> Result<VerifiedSignature, ApiListenerError> {
+        let signed = SignatureTimestamp::from_basic("20150830T123600Z").unwrap();
         let now = u64::try_from(signed.plus(seconds_later).0).unwrap() * 1000;
         let request = SignedRequest {
             method: &self.method,
@@ -366,7 +366,7 @@ fn a_request_signed_here_is_taken_and_is_what_botocore_makes() {
         headers: &owned.headers,
         body: &owned.body,
     };
-    let at = RequestTime::from_basic("20150830T123600Z").unwrap();
+    let at = SignatureTimestamp::from_basic("20150830T123600Z").unwrap();
     let made = sign(&request, &scope, at, &SecretAccessKey::new(SECRET)).unwrap();
     assert_eq!(made, expected);
 }
@@ -417,7 +417,7 @@ proptest! {
 
     #[test]
     fn arbitrary_dates_are_read_or_refused(text in "[0-9]{8}T[0-9]{6}Z|.{0,20}") {
-        if let Some(time) = RequestTime::from_basic(&text) {
+        if let Some(time) = SignatureTimestamp::from_basic(&text) {
             prop_assert_eq!(time.to_basic(), text);
         }
     }

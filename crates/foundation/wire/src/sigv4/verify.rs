@@ -6,10 +6,10 @@ use quorate_base::UnixMillis;
 use ring::digest::{SHA256, digest};
 use subtle::ConstantTimeEq;
 
-use crate::error::FrontDoorError;
+use crate::error::ApiListenerError;
 use crate::sigv4::canonical::{canonical_path, canonical_request, decode_query, split_target};
 use crate::sigv4::claimed_signature::{ALGORITHM, ClaimedSignature, CredentialScope};
-use crate::sigv4::errors::{self, RequestTime, SKEW_SECONDS_MAX};
+use crate::sigv4::errors::{self, SKEW_SECONDS_MAX, SignatureTimestamp};
 use crate::sigv4::payload::{CONTENT_SHA256, ChunkSignatures, PayloadVerifier, UNSIGNED_PAYLOAD};
 use crate::sigv4::signing_key::{SecretAccessKey, SigningKeyCache, hmac};
 
@@ -32,7 +32,7 @@ pub struct VerifiedSignature {
     /// Access key, region and service of the signature.
     pub scope: CredentialScope,
     /// When the request was signed.
-    pub signed_at: RequestTime,
+    pub signed_at: SignatureTimestamp,
 }
 
 /// Verifies AWS Signature Version 4 signatures. It caches a bounded number of derived signing keys between requests.
@@ -55,10 +55,10 @@ impl SignatureVerifier {
         request: &SignedRequest<'_>,
         now: UnixMillis,
         secret_of: impl FnOnce(&str) -> Option<SecretAccessKey>,
-    ) -> Result<VerifiedSignature, FrontDoorError> {
+    ) -> Result<VerifiedSignature, ApiListenerError> {
         let presented = ClaimedSignature::read(request.target, request.headers)?;
         let seconds = i64::try_from(now.0 / 1000).unwrap_or(i64::MAX);
-        check_time(&presented, RequestTime(seconds))?;
+        check_time(&presented, SignatureTimestamp(seconds))?;
         check_unsigned_headers(&presented, request.headers)?;
         let secret = secret_of(&presented.scope.access_key).ok_or_else(errors::unknown_key)?;
         let body_hash =
@@ -93,10 +93,10 @@ impl SignatureVerifier {
         target: &str,
         headers: &HeaderMap,
         secret: Option<&SecretAccessKey>,
-    ) -> Result<PayloadVerifier, FrontDoorError> {
+    ) -> Result<PayloadVerifier, ApiListenerError> {
         let signatures = |secret| {
             let presented = ClaimedSignature::read(target, headers)?;
-            Ok::<_, FrontDoorError>(ChunkSignatures {
+            Ok::<_, ApiListenerError>(ChunkSignatures {
                 key: self.keys.derive(&presented.scope, secret),
                 prefix: format!(
                     "{ALGORITHM}-PAYLOAD\n{}\n{}",
@@ -119,7 +119,7 @@ impl SignatureVerifier {
         presented: &ClaimedSignature,
         body_hash: &str,
         secret: &SecretAccessKey,
-    ) -> Result<String, FrontDoorError> {
+    ) -> Result<String, ApiListenerError> {
         let (path, query) = split_target(request.target);
         let path = if presented.scope.is_object_storage() {
             path.to_owned()
@@ -153,9 +153,9 @@ impl SignatureVerifier {
 pub fn sign(
     request: &SignedRequest<'_>,
     scope: &CredentialScope,
-    signed_at: RequestTime,
+    signed_at: SignatureTimestamp,
     secret: &SecretAccessKey,
-) -> Result<String, FrontDoorError> {
+) -> Result<String, ApiListenerError> {
     let mut names: Vec<String> = request.headers.keys().map(ToString::to_string).collect();
     names.sort();
     let signed_headers = names.join(";");
@@ -198,7 +198,10 @@ fn without_port(headers: &HeaderMap) -> Option<HeaderMap> {
     Some(headers)
 }
 
-fn check_time(presented: &ClaimedSignature, now: RequestTime) -> Result<(), FrontDoorError> {
+fn check_time(
+    presented: &ClaimedSignature,
+    now: SignatureTimestamp,
+) -> Result<(), ApiListenerError> {
     let signed = presented.signed_at;
     if signed > now.plus(SKEW_SECONDS_MAX) {
         return Err(errors::not_yet_current(signed, now));
@@ -218,7 +221,7 @@ const UNSIGNED_TAKEN: [&str; 1] = ["x-amz-user-agent"];
 fn check_unsigned_headers(
     presented: &ClaimedSignature,
     headers: &HeaderMap,
-) -> Result<(), FrontDoorError> {
+) -> Result<(), ApiListenerError> {
     let unsigned = headers.keys().map(http::HeaderName::as_str).find(|name| {
         name.starts_with("x-amz-")
             && !UNSIGNED_TAKEN.contains(name)
@@ -229,7 +232,7 @@ fn check_unsigned_headers(
 
 /// The hash of the received body. If the client's `x-amz-content-sha256` is a hash, it must match. `UNSIGNED-PAYLOAD` is only for
 /// S3: other services require a signed body, so such a signature fails.
-fn check_body_hash(request: &SignedRequest<'_>) -> Result<String, FrontDoorError> {
+fn check_body_hash(request: &SignedRequest<'_>) -> Result<String, ApiListenerError> {
     let computed = hex::encode(digest(&SHA256, request.body));
     let Some(claimed) = request.headers.get(CONTENT_SHA256) else {
         return Ok(computed);

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::dynamodb::DynamoDbDrill;
+use crate::dynamodb::DynamoDbDrillConfig;
 use crate::dynamodb::table::{CallOutcome, DrillTable, ReadConsistency};
 
 /// The number of keys that all clients share. It is small, to provoke contention.
@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(3);
 
 /// The record of one eventually consistent read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct EventualRead {
+pub(crate) struct EventualReadRecord {
     pub(crate) key: String,
     pub(crate) start_us: u64,
     pub(crate) end_us: u64,
@@ -33,22 +33,25 @@ pub(crate) struct EventualRead {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DynamoDbHistory {
     pub(crate) operations: Vec<RegisterOperation>,
-    pub(crate) eventual: Vec<EventualRead>,
+    pub(crate) eventual: Vec<EventualReadRecord>,
     pub(crate) ledger: WriteHistory,
     /// The number of occurrences of each error.
     pub(crate) errors: BTreeMap<String, u64>,
 }
 
 /// The drill's running clients.
-pub(crate) struct TableClients {
+pub(crate) struct RunningTableClients {
     begun: Instant,
     history: Arc<Mutex<DynamoDbHistory>>,
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
 }
 
-impl TableClients {
-    pub(crate) fn start(table: &Arc<dyn DrillTable>, drill: &DynamoDbDrill) -> TableClients {
+impl RunningTableClients {
+    pub(crate) fn start(
+        table: &Arc<dyn DrillTable>,
+        drill: &DynamoDbDrillConfig,
+    ) -> RunningTableClients {
         let stop = watch::Sender::new(false);
         let history = Arc::new(Mutex::new(DynamoDbHistory::default()));
         let begun = Instant::now();
@@ -70,7 +73,7 @@ impl TableClients {
             };
             tasks.spawn(client.run(stop.subscribe()));
         }
-        TableClients {
+        RunningTableClients {
             begun,
             history,
             stop,
@@ -212,7 +215,7 @@ impl TableClient {
             CallOutcome::Failed(e) | CallOutcome::Unknown(e) => Err(e),
         };
         let error = found.as_ref().err().map(|e| format!("eventual read: {e}"));
-        let read = EventualRead {
+        let read = EventualReadRecord {
             key,
             start_us,
             end_us,

@@ -14,14 +14,14 @@ use quorate_oracle::linearizability::{
 use quorate_oracle::write_outages::longest_gap;
 use serde::{Deserialize, Serialize};
 
-use crate::dynamodb::DynamoDbDrill;
-use crate::dynamodb::clients::{DynamoDbHistory, EventualRead};
-use crate::fault::Fault;
+use crate::dynamodb::DynamoDbDrillConfig;
+use crate::dynamodb::clients::{DynamoDbHistory, EventualReadRecord};
+use crate::fault::InjectedZoneFault;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, seconds};
 
 /// The times of a drill's phases, counted from when the workload began.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct TableFaultTimes {
+pub(crate) struct DynamoDbPhaseTimes {
     pub(crate) begun_us: u64,
     pub(crate) injected_us: u64,
     pub(crate) end_us: u64,
@@ -31,7 +31,7 @@ pub(crate) struct TableFaultTimes {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DynamoDbVerdict {
     /// The injected fault; none if the drill ran its load without one.
-    pub fault: Option<Fault>,
+    pub fault: Option<InjectedZoneFault>,
     /// How many clients there were.
     pub clients: u32,
     /// The random seed for the clients' operations.
@@ -76,10 +76,10 @@ pub struct DynamoDbVerdict {
 
 impl DynamoDbVerdict {
     pub(crate) fn new(
-        drill: &DynamoDbDrill,
+        drill: &DynamoDbDrillConfig,
         history: &DynamoDbHistory,
         rows: &[WriteId],
-        fault_times: TableFaultTimes,
+        fault_times: DynamoDbPhaseTimes,
         timeline: Vec<(u64, String)>,
     ) -> DynamoDbVerdict {
         let order = check_linearizability(&history.operations);
@@ -201,7 +201,7 @@ fn as_history(reads: impl Iterator<Item = (u64, u64, bool)>) -> WriteHistory {
 }
 
 /// Counts stale reads: those whose value an acknowledged write had replaced before the read began.
-fn stale(operations: &[RegisterOperation], reads: &[EventualRead]) -> u64 {
+fn stale(operations: &[RegisterOperation], reads: &[EventualReadRecord]) -> u64 {
     let mut ends: HashMap<u64, u64> = HashMap::new();
     let mut acknowledged: HashMap<&str, Vec<(u64, u64)>> = HashMap::new();
     for operation in operations {
@@ -215,7 +215,7 @@ fn stale(operations: &[RegisterOperation], reads: &[EventualRead]) -> u64 {
             of_key.push((operation.start_us, operation.end_us));
         }
     }
-    let is_stale = |read: &&EventualRead| {
+    let is_stale = |read: &&EventualReadRecord| {
         let Ok(found) = &read.found else { return false };
         // A value from a write of unknown outcome has no known completion time, so reading it never counts as stale.
         let written = match found {
@@ -233,7 +233,7 @@ fn stale(operations: &[RegisterOperation], reads: &[EventualRead]) -> u64 {
 
 impl fmt::Display for DynamoDbVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let fault = self.fault.map_or("no fault", Fault::as_str);
+        let fault = self.fault.map_or("no fault", InjectedZoneFault::as_str);
         writeln!(
             f,
             "Drill: {fault}, {} clients, seed {}",

@@ -10,7 +10,7 @@ use crate::region::BoxedFuture;
 
 /// A mock table with injected bugs: eventual reads miss each key's last `lag` writes, and every `drops`th append is lost.
 #[derive(Default)]
-struct MemoryTable {
+struct FaultyMockTable {
     keys: Mutex<BTreeMap<String, Vec<u64>>>,
     rows: Mutex<Vec<WriteId>>,
     lag: usize,
@@ -21,7 +21,7 @@ fn ready<'a, T: Send + 'a>(value: T) -> BoxedFuture<'a, T> {
     Box::pin(std::future::ready(value))
 }
 
-impl DrillTable for MemoryTable {
+impl DrillTable for FaultyMockTable {
     fn create(&self) -> BoxedFuture<'_, anyhow::Result<()>> {
         ready(Ok(()))
     }
@@ -89,12 +89,12 @@ impl DrillTable for MemoryTable {
     }
 }
 
-struct NoFaults;
+struct NoOpFaultInjector;
 
-impl FaultTarget for NoFaults {
+impl DrillFaultInjector for NoOpFaultInjector {
     fn inject<'a>(
         &'a self,
-        _: Fault,
+        _: InjectedZoneFault,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
@@ -103,7 +103,7 @@ impl FaultTarget for NoFaults {
 
     fn heal<'a>(
         &'a self,
-        _: Fault,
+        _: InjectedZoneFault,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
@@ -111,23 +111,23 @@ impl FaultTarget for NoFaults {
     }
 }
 
-async fn run(table: MemoryTable, broken_reads: bool) -> DynamoDbVerdict {
-    let drill = DynamoDbDrill {
+async fn run(table: FaultyMockTable, broken_reads: bool) -> DynamoDbVerdict {
+    let drill = DynamoDbDrillConfig {
         seed: 7,
         broken_reads,
-        ..DynamoDbDrill::default()
+        ..DynamoDbDrillConfig::default()
     };
     let table = Arc::new(table);
-    run_dynamodb(table, &NoFaults, &drill, &|_, _| {})
+    run_dynamodb(table, &NoOpFaultInjector, &drill, &|_, _| {})
         .await
         .unwrap()
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_right_table_keeps_all_promises() {
-    let table = MemoryTable {
+    let table = FaultyMockTable {
         lag: 2,
-        ..MemoryTable::default()
+        ..FaultyMockTable::default()
     };
     let verdict = run(table, false).await;
     assert_eq!(verdict.exit_status(), EXIT_KEPT, "{verdict}");
@@ -141,9 +141,9 @@ async fn a_right_table_keeps_all_promises() {
 
 #[tokio::test(start_paused = true)]
 async fn strong_reads_that_are_eventual_are_caught() {
-    let table = MemoryTable {
+    let table = FaultyMockTable {
         lag: 1,
-        ..MemoryTable::default()
+        ..FaultyMockTable::default()
     };
     let verdict = run(table, true).await;
     assert!(!verdict.linearizable);
@@ -153,9 +153,9 @@ async fn strong_reads_that_are_eventual_are_caught() {
 
 #[tokio::test(start_paused = true)]
 async fn a_lost_item_is_caught() {
-    let table = MemoryTable {
+    let table = FaultyMockTable {
         drops: Some(100),
-        ..MemoryTable::default()
+        ..FaultyMockTable::default()
     };
     let verdict = run(table, false).await;
     assert!(verdict.lost > 0 && verdict.linearizable);

@@ -6,9 +6,9 @@ use anyhow::Context as _;
 use tokio::sync::Mutex;
 use tokio_postgres::Client;
 
+use crate::database_target::DatabaseTarget;
 use crate::false_failover::PolledResource;
 use crate::region::BoxedFuture;
-use crate::target::DatabaseTarget;
 
 /// Longest wait for an answer: above any failover.
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);

@@ -29,21 +29,21 @@ impl FalseFailoverRegion for MockRegion {
     }
 }
 
-impl FaultTarget for MockRegion {
+impl DrillFaultInjector for MockRegion {
     fn inject<'a>(
         &'a self,
-        fault: Fault,
+        fault: InjectedZoneFault,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
-        assert_eq!(fault, Fault::PauseZone);
+        assert_eq!(fault, InjectedZoneFault::PauseZone);
         self.paused.store(true, Ordering::Relaxed);
         Box::pin(std::future::ready(Ok(())))
     }
 
     fn heal<'a>(
         &'a self,
-        _: Fault,
+        _: InjectedZoneFault,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {

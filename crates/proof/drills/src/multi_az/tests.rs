@@ -5,8 +5,8 @@ use std::sync::Mutex;
 use quorate_oracle::WriteId;
 
 use super::*;
-use crate::region::{BoxedFuture, DrillEvent};
-use crate::target::DatabaseTarget;
+use crate::database_target::DatabaseTarget;
+use crate::region::{BoxedFuture, InstanceEvent};
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
 use crate::workload::{WriteResult, WriteSession};
 
@@ -35,9 +35,9 @@ impl MockFailoverRegion {
     }
 }
 
-struct FakeSession(Arc<MockFailoverRegion>);
+struct MockFailoverSession(Arc<MockFailoverRegion>);
 
-impl WriteSession for FakeSession {
+impl WriteSession for MockFailoverSession {
     fn write(&mut self, id: WriteId) -> BoxedFuture<'_, WriteResult> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(2)).await;
@@ -52,7 +52,7 @@ impl WriteSession for FakeSession {
 
 impl WriteLedger for MockRegionHandle {
     fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
-        let session = FakeSession(self.0.clone());
+        let session = MockFailoverSession(self.0.clone());
         Box::pin(async move {
             anyhow::ensure!(!session.0.is_down(), "nobody there");
             Ok(Box::new(session) as Box<dyn WriteSession>)
@@ -69,11 +69,11 @@ impl DrillRegion for MockFailoverRegion {
         Box::pin(std::future::ready(Ok(instance())))
     }
 
-    fn state<'a>(&'a self, _: &'a str) -> BoxedFuture<'a, anyhow::Result<InstanceState>> {
+    fn state<'a>(&'a self, _: &'a str) -> BoxedFuture<'a, anyhow::Result<ObservedInstanceState>> {
         let faulted = self.fault_at.lock().unwrap().is_some();
         let (primary, standby) = if faulted { ("b", "a") } else { ("a", "b") };
         let zone = |letter: &str| format!("us-east-1{letter}").parse().ok();
-        let state = InstanceState {
+        let state = ObservedInstanceState {
             status: String::from("available"),
             primary_zone: zone(primary),
             standby_zone: zone(standby),
@@ -88,9 +88,9 @@ impl DrillRegion for MockFailoverRegion {
         &'a self,
         _: &'a str,
         since: UnixMillis,
-    ) -> BoxedFuture<'a, anyhow::Result<Vec<DrillEvent>>> {
+    ) -> BoxedFuture<'a, anyhow::Result<Vec<InstanceEvent>>> {
         let message = String::from("Multi-AZ instance failover completed");
-        let event = DrillEvent {
+        let event = InstanceEvent {
             at: UnixMillis(since.0 + 4_000),
             message,
         };
@@ -102,10 +102,10 @@ impl DrillRegion for MockFailoverRegion {
     }
 }
 
-impl FaultTarget for MockFailoverRegion {
+impl DrillFaultInjector for MockFailoverRegion {
     fn inject<'a>(
         &'a self,
-        _: Fault,
+        _: InjectedZoneFault,
         zone: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
@@ -119,7 +119,7 @@ impl FaultTarget for MockFailoverRegion {
 
     fn heal<'a>(
         &'a self,
-        _: Fault,
+        _: InjectedZoneFault,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
@@ -143,12 +143,12 @@ fn instance() -> DrillInstance {
     }
 }
 
-async fn drill(fake: MockFailoverRegion) -> DrillVerdict {
+async fn drill(fake: MockFailoverRegion) -> MultiAzVerdict {
     let fake = Arc::new(fake);
     let ledger = Arc::new(MockRegionHandle(fake.clone()));
-    let drill = MultiAzDrill {
+    let drill = MultiAzDrillConfig {
         resume_within: Duration::from_secs(10),
-        ..MultiAzDrill::default()
+        ..MultiAzDrillConfig::default()
     };
     drill_on(&*fake, &*fake, &instance(), ledger, &drill, &|_, _| {})
         .await

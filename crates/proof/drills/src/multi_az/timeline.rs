@@ -2,14 +2,14 @@
 
 use quorate_base::UnixMillis;
 
-use crate::region::{DrillEvent, InstanceState};
-use crate::workload::Workload;
+use crate::region::{InstanceEvent, ObservedInstanceState};
+use crate::workload::RunningWorkload;
 
 /// Collects the lines of a drill's timeline, each with its time in milliseconds since the clients started.
 pub(crate) struct DrillTimeline<'a> {
     on_progress: &'a (dyn Fn(u64, &str) + Send + Sync),
     lines: Vec<(u64, String)>,
-    last: Option<InstanceState>,
+    last: Option<ObservedInstanceState>,
 }
 
 impl<'a> DrillTimeline<'a> {
@@ -21,7 +21,7 @@ impl<'a> DrillTimeline<'a> {
         }
     }
 
-    pub(crate) fn note(&mut self, workload: &Workload, text: &str) {
+    pub(crate) fn note(&mut self, workload: &RunningWorkload, text: &str) {
         self.note_at(workload.now_us(), text);
     }
 
@@ -31,7 +31,7 @@ impl<'a> DrillTimeline<'a> {
     }
 
     /// Adds the instance's state changes since the last call to the timeline.
-    pub(crate) fn note_state(&mut self, workload: &Workload, state: &InstanceState) {
+    pub(crate) fn note_state(&mut self, workload: &RunningWorkload, state: &ObservedInstanceState) {
         if self.last.as_ref() == Some(state) {
             return;
         }
@@ -53,8 +53,8 @@ impl<'a> DrillTimeline<'a> {
     }
 
     /// Adds the region's events to the drill's timeline. `since` is the wall clock time at which the clients started.
-    pub(crate) fn add_events(&mut self, since: UnixMillis, events: Vec<DrillEvent>) {
-        let line = |event: DrillEvent| {
+    pub(crate) fn add_events(&mut self, since: UnixMillis, events: Vec<InstanceEvent>) {
+        let line = |event: InstanceEvent| {
             (
                 event.at.millis_since(since),
                 format!("event: {}", event.message),

@@ -85,11 +85,11 @@ fn escaped(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Scenario;
+    use crate::ProveScenario;
 
     #[test]
     fn the_words_of_an_error_stay_text() {
-        let row = ScenarioReport::not_run(Scenario::Aurora, String::from("<b>\"a\" & b</b>"));
+        let row = ScenarioReport::not_run(ProveScenario::Aurora, String::from("<b>\"a\" & b</b>"));
         let page = ProveResults::new(String::from("<i>"), vec![row]).html();
         assert!(page.contains("Aurora: &lt;b&gt;&quot;a&quot; &amp; b&lt;/b&gt;"));
         assert!(!page.contains("<b>") && !page.contains("<i>"));

@@ -8,11 +8,11 @@ mod html;
 mod probe;
 mod report;
 mod scenario;
+mod scenario_checker;
 mod trial;
-mod verify;
 
-pub use guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailability};
+pub use guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailabilityGuarantee};
 pub use probe::ProbeTarget;
 pub use report::{COLUMNS, ProveResults, ScenarioMeasurements, ScenarioReport, ScenarioVerdict};
-pub use scenario::Scenario;
-pub use trial::FaultTrial;
+pub use scenario::ProveScenario;
+pub use trial::FaultTrialScenarios;

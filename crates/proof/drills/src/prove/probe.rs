@@ -16,9 +16,9 @@ use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::guarantees::{AllowedDataLoss, ServiceGuarantees};
-use super::verify::{ProbeObservations, ProbeTimes};
+use super::scenario_checker::{FaultPhaseTimes, ProbeObservations};
 use crate::workload::{
-    ReadSession, ReadableLedger, Workload, WorkloadConfig, WriteLedger, WriteRecorder,
+    ReadSession, ReadableLedger, RunningWorkload, WorkloadConfig, WriteLedger, WriteRecorder,
 };
 
 /// Writers for each probed database, shard or node. The load is light, because all services share one machine with their clients.
@@ -76,8 +76,8 @@ impl ProbeTarget {
 /// The writers and readers that run against one database, shard or node. Dropping it stops them.
 pub(super) struct ProbeClients {
     part: ProbeTarget,
-    pub(super) workload: Workload,
-    pub(super) fault_times: ProbeTimes,
+    pub(super) workload: RunningWorkload,
+    pub(super) fault_times: FaultPhaseTimes,
     readings: Arc<Mutex<ReadSamples>>,
     readers: JoinSet<()>,
 }
@@ -90,9 +90,9 @@ impl ProbeClients {
             backoff_max: Duration::from_millis(50),
             ..WorkloadConfig::default()
         };
-        let workload = Workload::start(&part.ledger, config);
+        let workload = RunningWorkload::start(&part.ledger, config);
         let readings = Arc::<Mutex<ReadSamples>>::default();
-        let client = || ReadClient {
+        let client = || ProbeReader {
             reads: part.reads.clone(),
             reader: None,
             recorder: workload.recorder(),
@@ -106,7 +106,7 @@ impl ProbeClients {
         ProbeClients {
             part,
             workload,
-            fault_times: ProbeTimes::default(),
+            fault_times: FaultPhaseTimes::default(),
             readings,
             readers,
         }
@@ -147,24 +147,24 @@ fn locked(readings: &Mutex<ReadSamples>) -> MutexGuard<'_, ReadSamples> {
 }
 
 /// An acknowledged test write that a read did not find.
-struct MissedWrite {
+struct UnseenAcknowledgedWrite {
     id: WriteId,
     acknowledged_us: u64,
     /// The index of this write in the list of read samples.
     sighting: usize,
 }
 
-struct ReadClient {
+struct ProbeReader {
     reads: Arc<dyn ReadableLedger>,
     reader: Option<Box<dyn ReadSession>>,
     recorder: Arc<WriteRecorder>,
     readings: Arc<Mutex<ReadSamples>>,
 }
 
-impl ReadClient {
+impl ProbeReader {
     /// Reads each sampled write right after its acknowledgement. Without new writes it rereads the last one, to show that reads
     /// still work.
-    async fn sample(mut self, missed: mpsc::UnboundedSender<MissedWrite>) {
+    async fn sample(mut self, missed: mpsc::UnboundedSender<UnseenAcknowledgedWrite>) {
         let mut latest = self.recorder.latest();
         loop {
             sleep(SAMPLE_EVERY).await;
@@ -178,7 +178,7 @@ impl ReadClient {
             };
             let lag_us = (!is_there).then(|| self.recorder.now_us() - acknowledged_us);
             let mut readings = locked(&self.readings);
-            let write = MissedWrite {
+            let write = UnseenAcknowledgedWrite {
                 id,
                 acknowledged_us,
                 sighting: readings.sightings.len(),
@@ -192,7 +192,7 @@ impl ReadClient {
 
     /// Polls the writes that a read missed, round robin, until each is visible. A lost write never appears, and must not block
     /// the others.
-    async fn poll_missed(mut self, mut missed: mpsc::UnboundedReceiver<MissedWrite>) {
+    async fn poll_missed(mut self, mut missed: mpsc::UnboundedReceiver<UnseenAcknowledgedWrite>) {
         let mut awaited = VecDeque::new();
         loop {
             awaited.extend(std::iter::from_fn(|| missed.try_recv().ok()));

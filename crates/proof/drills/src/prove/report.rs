@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::scenario::Scenario;
+use super::scenario::ProveScenario;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, EXIT_NOT_RUN};
 
 /// The headings of [`ScenarioReport::cells`].
@@ -56,7 +56,7 @@ pub enum ScenarioVerdict {
 #[derive(Debug, Clone, Serialize)]
 pub struct ScenarioReport {
     #[serde(skip)]
-    row: Scenario,
+    row: ProveScenario,
     name: &'static str,
     service: &'static str,
     replication: &'static str,
@@ -74,7 +74,7 @@ pub struct ScenarioReport {
 impl ScenarioReport {
     /// The report for a scenario that could not be run. `why` consists of complete sentences.
     #[must_use]
-    pub fn not_run(row: Scenario, why: String) -> ScenarioReport {
+    pub fn not_run(row: ProveScenario, why: String) -> ScenarioReport {
         let [service, replication, fault] = row.words();
         ScenarioReport {
             row,
@@ -89,7 +89,7 @@ impl ScenarioReport {
         }
     }
 
-    pub(super) fn of(row: Scenario, measured: ScenarioMeasurements) -> ScenarioReport {
+    pub(super) fn of(row: ProveScenario, measured: ScenarioMeasurements) -> ScenarioReport {
         ScenarioReport {
             measured: Some(measured),
             verdict: ScenarioVerdict::Held,
@@ -100,7 +100,7 @@ impl ScenarioReport {
 
     /// The scenario that this report is for.
     #[must_use]
-    pub fn row(&self) -> Scenario {
+    pub fn row(&self) -> ProveScenario {
         self.row
     }
 
@@ -222,7 +222,7 @@ mod tests {
         ] {
             let row = |verdict: &ScenarioVerdict| ScenarioReport {
                 verdict: *verdict,
-                ..ScenarioReport::not_run(Scenario::Aurora, String::new())
+                ..ScenarioReport::not_run(ProveScenario::Aurora, String::new())
             };
             let proof = ProveResults::new(String::new(), verdicts.iter().map(row).collect());
             assert_eq!(proof.exit_status(), status, "{verdicts:?}");

@@ -3,11 +3,11 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailability};
+use super::guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailabilityGuarantee};
 
 /// A scenario of `quorate prove`, in the order of its table's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Scenario {
+pub enum ProveScenario {
     /// The scenario of a Multi-AZ DB instance, read through its endpoint.
     MultiAz,
     /// The Multi-AZ instance, read through a read replica.
@@ -42,47 +42,47 @@ pub enum Scenario {
     Memcached,
 }
 
-impl Scenario {
+impl ProveScenario {
     /// All scenarios.
-    pub const ALL: [Scenario; 16] = [
-        Scenario::MultiAz,
-        Scenario::ReadReplica,
-        Scenario::Proxy,
-        Scenario::BlueGreen,
-        Scenario::Aurora,
-        Scenario::AuroraThreeCopies,
-        Scenario::AuroraReader,
-        Scenario::GlobalDatabase,
-        Scenario::DynamoDbStrong,
-        Scenario::DynamoDbEventual,
-        Scenario::GlobalTable,
-        Scenario::RedisGroup,
-        Scenario::RedisNoWait,
-        Scenario::RedisCluster,
-        Scenario::RedisDurable,
-        Scenario::Memcached,
+    pub const ALL: [ProveScenario; 16] = [
+        ProveScenario::MultiAz,
+        ProveScenario::ReadReplica,
+        ProveScenario::Proxy,
+        ProveScenario::BlueGreen,
+        ProveScenario::Aurora,
+        ProveScenario::AuroraThreeCopies,
+        ProveScenario::AuroraReader,
+        ProveScenario::GlobalDatabase,
+        ProveScenario::DynamoDbStrong,
+        ProveScenario::DynamoDbEventual,
+        ProveScenario::GlobalTable,
+        ProveScenario::RedisGroup,
+        ProveScenario::RedisNoWait,
+        ProveScenario::RedisCluster,
+        ProveScenario::RedisDurable,
+        ProveScenario::Memcached,
     ];
 
     /// The scenario's name on the command line and in JSON.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            Scenario::MultiAz => "multi-az",
-            Scenario::ReadReplica => "read-replica",
-            Scenario::Proxy => "proxy",
-            Scenario::BlueGreen => "blue-green",
-            Scenario::Aurora => "aurora",
-            Scenario::AuroraThreeCopies => "aurora-three-copies",
-            Scenario::AuroraReader => "aurora-reader",
-            Scenario::GlobalDatabase => "global-database",
-            Scenario::DynamoDbStrong => "dynamodb-strong",
-            Scenario::DynamoDbEventual => "dynamodb-eventual",
-            Scenario::GlobalTable => "global-table",
-            Scenario::RedisGroup => "redis-group",
-            Scenario::RedisNoWait => "redis-no-wait",
-            Scenario::RedisCluster => "redis-cluster",
-            Scenario::RedisDurable => "redis-durable",
-            Scenario::Memcached => "memcached",
+            ProveScenario::MultiAz => "multi-az",
+            ProveScenario::ReadReplica => "read-replica",
+            ProveScenario::Proxy => "proxy",
+            ProveScenario::BlueGreen => "blue-green",
+            ProveScenario::Aurora => "aurora",
+            ProveScenario::AuroraThreeCopies => "aurora-three-copies",
+            ProveScenario::AuroraReader => "aurora-reader",
+            ProveScenario::GlobalDatabase => "global-database",
+            ProveScenario::DynamoDbStrong => "dynamodb-strong",
+            ProveScenario::DynamoDbEventual => "dynamodb-eventual",
+            ProveScenario::GlobalTable => "global-table",
+            ProveScenario::RedisGroup => "redis-group",
+            ProveScenario::RedisNoWait => "redis-no-wait",
+            ProveScenario::RedisCluster => "redis-cluster",
+            ProveScenario::RedisDurable => "redis-durable",
+            ProveScenario::Memcached => "memcached",
         }
     }
 
@@ -92,22 +92,22 @@ impl Scenario {
         const RAFT: &str = "Raft, 2 of 3";
         const PRIMARY: &str = "primary's zone";
         match self {
-            Scenario::MultiAz => ["RDS Multi-AZ", "synchronous", PRIMARY],
-            Scenario::ReadReplica => ["RDS read replica", "asynchronous", "source's zone"],
-            Scenario::Proxy => ["RDS Proxy", "synchronous", "planned switch"],
-            Scenario::BlueGreen => ["RDS blue/green", "logical", "planned switch"],
-            Scenario::Aurora => ["Aurora", VOLUME, "writer's zone"],
-            Scenario::AuroraThreeCopies => ["Aurora, 3 copies", VOLUME, "zone + 1 copy"],
-            Scenario::AuroraReader => ["Aurora reader", "shared volume", "writer's zone"],
-            Scenario::GlobalDatabase => ["Aurora global", "asynchronous", "planned switch"],
-            Scenario::DynamoDbStrong => ["DynamoDB strong", RAFT, "leader's zone"],
-            Scenario::DynamoDbEventual => ["DynamoDB eventual", RAFT, "leader's zone"],
-            Scenario::GlobalTable => ["Global table", "asynchronous", "links cut"],
-            Scenario::RedisGroup => ["Redis group", "async + WAIT 1", PRIMARY],
-            Scenario::RedisNoWait => ["Redis, no WAIT", "asynchronous", PRIMARY],
-            Scenario::RedisCluster => ["Redis cluster", "async + WAIT 1", PRIMARY],
-            Scenario::RedisDurable => ["Redis, durable", "synchronous", PRIMARY],
-            Scenario::Memcached => ["Memcached", "none", "a node's zone"],
+            ProveScenario::MultiAz => ["RDS Multi-AZ", "synchronous", PRIMARY],
+            ProveScenario::ReadReplica => ["RDS read replica", "asynchronous", "source's zone"],
+            ProveScenario::Proxy => ["RDS Proxy", "synchronous", "planned switch"],
+            ProveScenario::BlueGreen => ["RDS blue/green", "logical", "planned switch"],
+            ProveScenario::Aurora => ["Aurora", VOLUME, "writer's zone"],
+            ProveScenario::AuroraThreeCopies => ["Aurora, 3 copies", VOLUME, "zone + 1 copy"],
+            ProveScenario::AuroraReader => ["Aurora reader", "shared volume", "writer's zone"],
+            ProveScenario::GlobalDatabase => ["Aurora global", "asynchronous", "planned switch"],
+            ProveScenario::DynamoDbStrong => ["DynamoDB strong", RAFT, "leader's zone"],
+            ProveScenario::DynamoDbEventual => ["DynamoDB eventual", RAFT, "leader's zone"],
+            ProveScenario::GlobalTable => ["Global table", "asynchronous", "links cut"],
+            ProveScenario::RedisGroup => ["Redis group", "async + WAIT 1", PRIMARY],
+            ProveScenario::RedisNoWait => ["Redis, no WAIT", "asynchronous", PRIMARY],
+            ProveScenario::RedisCluster => ["Redis cluster", "async + WAIT 1", PRIMARY],
+            ProveScenario::RedisDurable => ["Redis, durable", "synchronous", PRIMARY],
+            ProveScenario::Memcached => ["Memcached", "none", "a node's zone"],
         }
     }
 
@@ -115,24 +115,24 @@ impl Scenario {
     #[must_use]
     pub fn promise(self) -> ServiceGuarantees {
         match self {
-            Scenario::MultiAz
-            | Scenario::Aurora
-            | Scenario::GlobalDatabase
-            | Scenario::DynamoDbStrong
-            | Scenario::RedisGroup
-            | Scenario::RedisCluster
-            | Scenario::RedisDurable
-            | Scenario::Memcached => ServiceGuarantees::STRONG,
-            Scenario::ReadReplica
-            | Scenario::AuroraReader
-            | Scenario::DynamoDbEventual
-            | Scenario::GlobalTable => ServiceGuarantees::EVENTUAL,
-            Scenario::Proxy | Scenario::BlueGreen => ServiceGuarantees::UNNOTICED,
-            Scenario::AuroraThreeCopies => ServiceGuarantees {
-                writes: WriteAvailability::Wait,
+            ProveScenario::MultiAz
+            | ProveScenario::Aurora
+            | ProveScenario::GlobalDatabase
+            | ProveScenario::DynamoDbStrong
+            | ProveScenario::RedisGroup
+            | ProveScenario::RedisCluster
+            | ProveScenario::RedisDurable
+            | ProveScenario::Memcached => ServiceGuarantees::STRONG,
+            ProveScenario::ReadReplica
+            | ProveScenario::AuroraReader
+            | ProveScenario::DynamoDbEventual
+            | ProveScenario::GlobalTable => ServiceGuarantees::EVENTUAL,
+            ProveScenario::Proxy | ProveScenario::BlueGreen => ServiceGuarantees::UNNOTICED,
+            ProveScenario::AuroraThreeCopies => ServiceGuarantees {
+                writes: WriteAvailabilityGuarantee::Wait,
                 ..ServiceGuarantees::EVENTUAL
             },
-            Scenario::RedisNoWait => ServiceGuarantees {
+            ProveScenario::RedisNoWait => ServiceGuarantees {
                 loses: AllowedDataLoss::Anything,
                 ..ServiceGuarantees::EVENTUAL
             },
@@ -140,21 +140,23 @@ impl Scenario {
     }
 }
 
-impl fmt::Display for Scenario {
+impl fmt::Display for ProveScenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-impl FromStr for Scenario {
+impl FromStr for ProveScenario {
     type Err = String;
 
-    fn from_str(name: &str) -> Result<Scenario, String> {
-        let found = Scenario::ALL.into_iter().find(|row| row.name() == name);
+    fn from_str(name: &str) -> Result<ProveScenario, String> {
+        let found = ProveScenario::ALL
+            .into_iter()
+            .find(|row| row.name() == name);
         found.ok_or_else(|| {
             format!(
                 "the rows are {}",
-                Scenario::ALL.map(Scenario::name).join(", ")
+                ProveScenario::ALL.map(ProveScenario::name).join(", ")
             )
         })
     }

@@ -10,11 +10,11 @@ use anyhow::ensure;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::guarantees::WriteAvailability;
+use super::guarantees::WriteAvailabilityGuarantee;
 use super::probe::{ProbeClients, ProbeTarget};
 use super::report::ScenarioReport;
-use super::scenario::Scenario;
-use super::verify::{ProbeTimes, verify};
+use super::scenario::ProveScenario;
+use super::scenario_checker::{FaultPhaseTimes, verify};
 
 /// The deadline for a service to acknowledge writes again. Missing it violates the availability guarantee.
 const WRITES_WITHIN: Duration = Duration::from_secs(60);
@@ -22,21 +22,21 @@ const WRITES_WITHIN: Duration = Duration::from_secs(60);
 const WAIT_FOR_MIN: Duration = Duration::from_secs(5);
 
 /// A set of scenarios whose clients are running, to be measured under one fault.
-pub struct FaultTrial {
-    rows: Vec<(Scenario, Vec<ProbeClients>)>,
+pub struct FaultTrialScenarios {
+    rows: Vec<(ProveScenario, Vec<ProbeClients>)>,
     phase: Duration,
 }
 
-impl FaultTrial {
+impl FaultTrialScenarios {
     /// Starts the clients, and lets them work undisturbed for one `phase`.
     ///
     /// # Errors
     /// When a probed database, shard or node takes no writes even without a fault.
     pub async fn begin(
-        rows: Vec<(Scenario, Vec<ProbeTarget>)>,
+        rows: Vec<(ProveScenario, Vec<ProbeTarget>)>,
         phase: Duration,
-    ) -> anyhow::Result<FaultTrial> {
-        let start = |(row, parts): (Scenario, Vec<ProbeTarget>)| {
+    ) -> anyhow::Result<FaultTrialScenarios> {
+        let start = |(row, parts): (ProveScenario, Vec<ProbeTarget>)| {
             (
                 row,
                 parts
@@ -53,11 +53,11 @@ impl FaultTrial {
             }
         }
         sleep(phase).await;
-        Ok(FaultTrial { rows, phase })
+        Ok(FaultTrialScenarios { rows, phase })
     }
 
     /// Drops a scenario that the fault would not affect, and stops its clients.
-    pub fn leave_out(&mut self, row: Scenario) {
+    pub fn leave_out(&mut self, row: ProveScenario) {
         self.rows.retain(|(other, _)| *other != row);
     }
 
@@ -75,11 +75,11 @@ impl FaultTrial {
         self.mark(|fault_times| &mut fault_times.strike_us);
         strike.await?;
         self.mark(|fault_times| &mut fault_times.down_us);
-        self.await_writes(|writes| writes == WriteAvailability::GoOn)
+        self.await_writes(|writes| writes == WriteAvailabilityGuarantee::GoOn)
             .await;
         let waits = self
             .probes()
-            .any(|p| p.promise().writes == WriteAvailability::Wait);
+            .any(|p| p.promise().writes == WriteAvailabilityGuarantee::Wait);
         let at_least = if waits { WAIT_FOR_MIN } else { Duration::ZERO };
         sleep(self.phase.max(at_least)).await;
         self.mark(|fault_times| &mut fault_times.heal_us);
@@ -89,7 +89,7 @@ impl FaultTrial {
         let recovered = recover.await;
         sleep(self.phase).await;
         self.mark(|fault_times| &mut fault_times.end_us);
-        let finish = async |(row, probes): (Scenario, Vec<ProbeClients>)| {
+        let finish = async |(row, probes): (ProveScenario, Vec<ProbeClients>)| {
             let mut report = verify(
                 row,
                 &join_all(probes.into_iter().map(ProbeClients::finish)).await,
@@ -106,7 +106,7 @@ impl FaultTrial {
         self.rows.iter().flat_map(|(_, probes)| probes)
     }
 
-    fn mark(&mut self, time: fn(&mut ProbeTimes) -> &mut u64) {
+    fn mark(&mut self, time: fn(&mut FaultPhaseTimes) -> &mut u64) {
         for probe in self.rows.iter_mut().flat_map(|(_, probes)| probes) {
             *time(&mut probe.fault_times) = probe.workload.now_us();
         }
@@ -114,7 +114,7 @@ impl FaultTrial {
 
     /// Waits, up to a timeout, for an acknowledged write on each tested database whose write guarantee matches `is_due`. Missing
     /// ones are detected later, from the recorded operations.
-    async fn await_writes(&self, is_due: fn(WriteAvailability) -> bool) {
+    async fn await_writes(&self, is_due: fn(WriteAvailabilityGuarantee) -> bool) {
         let due = self.probes().filter(|p| is_due(p.promise().writes));
         let workloads = due.map(|probe| &probe.workload);
         join_all(workloads.map(|w| w.acknowledged_since(w.now_us(), WRITES_WITHIN))).await;
@@ -179,7 +179,7 @@ mod tests {
     }
 
     /// Runs a scenario against a mock store, with a fault that either empties the store or does nothing.
-    async fn tried(row: Scenario, delay_ms: u64, empties: bool) -> ScenarioReport {
+    async fn tried(row: ProveScenario, delay_ms: u64, empties: bool) -> ScenarioReport {
         let store = DelayedMockStore {
             delay: Duration::from_millis(delay_ms),
             ..DelayedMockStore::default()
@@ -188,7 +188,7 @@ mod tests {
             row,
             vec![ProbeTarget::new("it", store.clone(), row.promise())],
         )];
-        let trial = FaultTrial::begin(rows, Duration::from_secs(1))
+        let trial = FaultTrialScenarios::begin(rows, Duration::from_secs(1))
             .await
             .unwrap();
         let strike = async {
@@ -201,7 +201,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn readers_measure_the_lag_of_a_late_copy() {
-        let report = tried(Scenario::ReadReplica, 300, false).await;
+        let report = tried(ProveScenario::ReadReplica, 300, false).await;
         assert_eq!(report.verdict, ScenarioVerdict::Held, "{report:?}");
         let measured = report.measured.unwrap();
         assert!(measured.reads > 30 && measured.stale_reads == measured.reads);
@@ -215,7 +215,7 @@ mod tests {
             (5, false, ScenarioVerdict::Broken),
             (0, true, ScenarioVerdict::Broken),
         ] {
-            let report = tried(Scenario::MultiAz, delay_ms, empties).await;
+            let report = tried(ProveScenario::MultiAz, delay_ms, empties).await;
             assert_eq!(report.verdict, verdict, "{report:?}");
         }
     }

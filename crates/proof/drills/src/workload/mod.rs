@@ -6,4 +6,4 @@ mod run;
 
 pub use client::{ReadSession, ReadableLedger, WriteLedger, WriteResult, WriteSession};
 pub(crate) use recorder::WriteRecorder;
-pub use run::{Workload, WorkloadConfig};
+pub use run::{RunningWorkload, WorkloadConfig};

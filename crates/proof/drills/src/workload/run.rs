@@ -37,16 +37,16 @@ impl Default for WorkloadConfig {
 }
 
 /// A drill's running clients. Dropping this stops them, and discards their operation history.
-pub struct Workload {
+pub struct RunningWorkload {
     recorder: Arc<WriteRecorder>,
     stop: watch::Sender<bool>,
     clients: JoinSet<()>,
 }
 
-impl Workload {
+impl RunningWorkload {
     /// Starts the clients.
     #[must_use]
-    pub fn start(ledger: &Arc<dyn WriteLedger>, config: WorkloadConfig) -> Workload {
+    pub fn start(ledger: &Arc<dyn WriteLedger>, config: WorkloadConfig) -> RunningWorkload {
         let recorder = Arc::new(WriteRecorder::new());
         let stop = watch::Sender::new(false);
         let mut clients = JoinSet::new();
@@ -61,7 +61,7 @@ impl Workload {
             };
             clients.spawn(writer.run());
         }
-        Workload {
+        RunningWorkload {
             recorder,
             stop,
             clients,
@@ -231,7 +231,7 @@ mod tests {
             clients: 3,
             ..WorkloadConfig::default()
         };
-        let workload = Workload::start(&ledger, config);
+        let workload = RunningWorkload::start(&ledger, config);
         assert!(
             workload
                 .acknowledged_since(500_000, Duration::from_secs(5))
@@ -250,7 +250,7 @@ mod tests {
         let scripted = ScriptedLedger::default();
         *scripted.refusals.lock().unwrap() = u32::MAX;
         let ledger: Arc<dyn WriteLedger> = Arc::new(scripted);
-        let workload = Workload::start(&ledger, WorkloadConfig::default());
+        let workload = RunningWorkload::start(&ledger, WorkloadConfig::default());
         assert!(!workload.acknowledged_since(0, Duration::from_secs(2)).await);
         assert_eq!(workload.stop().await, WriteHistory::default());
     }

@@ -16,35 +16,38 @@ use quorate_drills::{
     FalseFailoverRegion, PolledResource, PolledSqlTable,
 };
 use quorate_elasticache::model::Cache;
-use quorate_installation::config::Config;
-use quorate_installation::control_socket::{ZoneAction, ask_control};
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::control_socket_client::{ControlSocketCommand, ask_control};
 use quorate_installation::layout::DataFolder;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, InstanceStatus};
 
-use crate::drill::{LiveRegion, LiveTable};
+use crate::drill::{InstanceDrillRegion, LiveTable};
 
 /// Timeout for a request's response. It exceeds any failover.
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 const SET: &[u8] = b"*3\r\n$3\r\nSET\r\n$5\r\ndrill\r\n$1\r\n1\r\n";
 
 /// A drill's live region, with the resources that the drill created in it.
-pub struct LiveResources {
-    region: LiveRegion,
+pub struct FalseFailoverFixture {
+    region: InstanceDrillRegion,
     layout: DataFolder,
     table: Arc<LiveTable>,
     /// The drill's DB instance. Its cluster and its cache have the same name, with `-c` and `-r` appended.
     instance: DrillInstance,
 }
 
-impl LiveResources {
+impl FalseFailoverFixture {
     /// Creates the drill's DynamoDB table and Multi-AZ DB instance.
-    pub async fn begin(layout: &DataFolder, config: &Config) -> anyhow::Result<LiveResources> {
-        let region = LiveRegion::open(layout, config, DrillEngine::Postgres)?;
+    pub async fn begin(
+        layout: &DataFolder,
+        config: &InstallationConfig,
+    ) -> anyhow::Result<FalseFailoverFixture> {
+        let region = InstanceDrillRegion::open(layout, config, DrillEngine::Postgres)?;
         let table = Arc::new(LiveTable::open(layout)?);
         table.create().await?;
         let instance = region.instance().await?;
-        Ok(LiveResources {
+        Ok(FalseFailoverFixture {
             region,
             layout: layout.clone(),
             table,
@@ -61,7 +64,7 @@ impl LiveResources {
         let target = &self.instance.target;
         let mut resources: Vec<Arc<dyn PolledResource>> = vec![
             Arc::new(PolledSqlTable::prepare("instance", target.clone()).await?),
-            Arc::new(PolledTable(self.table.clone())),
+            Arc::new(PolledDynamoDbTable(self.table.clone())),
             Arc::new(PolledRedis {
                 at: cache,
                 kept: Mutex::default(),
@@ -151,7 +154,7 @@ impl LiveResources {
                 state.insert(format!("cache, shard {}", number.0), text);
             }
         }
-        for node in ask_control(&self.layout, &ZoneAction::List).await? {
+        for node in ask_control(&self.layout, &ControlSocketCommand::List).await? {
             for engine in node.engines {
                 let name = engine
                     .data
@@ -167,7 +170,7 @@ impl LiveResources {
     }
 }
 
-impl FalseFailoverRegion for LiveResources {
+impl FalseFailoverRegion for FalseFailoverFixture {
     fn state(&self) -> BoxedFuture<'_, anyhow::Result<BTreeMap<String, String>>> {
         Box::pin(self.poll())
     }
@@ -181,9 +184,9 @@ impl FalseFailoverRegion for LiveResources {
     }
 }
 
-struct PolledTable(Arc<LiveTable>);
+struct PolledDynamoDbTable(Arc<LiveTable>);
 
-impl PolledResource for PolledTable {
+impl PolledResource for PolledDynamoDbTable {
     fn name(&self) -> &str {
         "table"
     }

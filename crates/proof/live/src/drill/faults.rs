@@ -5,19 +5,21 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use quorate_base::ZoneName;
-use quorate_drills::{BoxedFuture, Fault, FaultTarget};
-use quorate_installation::control_socket::{ZoneAction, ZoneRow, ask_control};
+use quorate_drills::{BoxedFuture, DrillFaultInjector, InjectedZoneFault};
+use quorate_installation::control_socket_client::{
+    ControlSocketCommand, NodeListingRow, ask_control,
+};
 use quorate_installation::layout::DataFolder;
 
 /// Injects faults into the zones of the `quorate up` that runs on a data folder.
-pub struct ZoneFaults {
+pub struct ZoneFaultInjector {
     /// The data folder of the running `quorate up`.
     pub layout: DataFolder,
 }
 
-impl ZoneFaults {
-    async fn node(&self, zone: &ZoneName) -> anyhow::Result<(i32, ZoneRow)> {
-        let rows = ask_control(&self.layout, &ZoneAction::List).await?;
+impl ZoneFaultInjector {
+    async fn node(&self, zone: &ZoneName) -> anyhow::Result<(i32, NodeListingRow)> {
+        let rows = ask_control(&self.layout, &ControlSocketCommand::List).await?;
         let row = rows
             .into_iter()
             .find(|row| row.zone == *zone && row.pid.is_some());
@@ -25,17 +27,21 @@ impl ZoneFaults {
         Ok((row.pid.context("it runs")?, row))
     }
 
-    async fn act(&self, fault: Fault, zone: &ZoneName) -> anyhow::Result<()> {
+    async fn act(&self, fault: InjectedZoneFault, zone: &ZoneName) -> anyhow::Result<()> {
         match fault {
-            Fault::KillZone => {
-                ask_control(&self.layout, &ZoneAction::Kill(zone.clone())).await?;
+            InjectedZoneFault::KillZone => {
+                ask_control(&self.layout, &ControlSocketCommand::Kill(zone.clone())).await?;
             }
-            Fault::PauseZone => {
-                ask_control(&self.layout, &ZoneAction::Pause(zone.clone())).await?;
+            InjectedZoneFault::PauseZone => {
+                ask_control(&self.layout, &ControlSocketCommand::Pause(zone.clone())).await?;
             }
-            Fault::KillNode => kill(Pid::from_raw(self.node(zone).await?.0), Signal::SIGKILL)?,
-            Fault::PauseNode => kill(Pid::from_raw(self.node(zone).await?.0), Signal::SIGSTOP)?,
-            Fault::KillEngine => {
+            InjectedZoneFault::KillNode => {
+                kill(Pid::from_raw(self.node(zone).await?.0), Signal::SIGKILL)?
+            }
+            InjectedZoneFault::PauseNode => {
+                kill(Pid::from_raw(self.node(zone).await?.0), Signal::SIGSTOP)?
+            }
+            InjectedZoneFault::KillEngine => {
                 let (_, row) = self.node(zone).await?;
                 for engine in row.engines {
                     kill(Pid::from_raw(engine.pid), Signal::SIGKILL)?;
@@ -46,10 +52,10 @@ impl ZoneFaults {
     }
 }
 
-impl FaultTarget for ZoneFaults {
+impl DrillFaultInjector for ZoneFaultInjector {
     fn inject<'a>(
         &'a self,
-        fault: Fault,
+        fault: InjectedZoneFault,
         zone: &'a ZoneName,
         _instance: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
@@ -58,16 +64,18 @@ impl FaultTarget for ZoneFaults {
 
     fn heal<'a>(
         &'a self,
-        fault: Fault,
+        fault: InjectedZoneFault,
         zone: &'a ZoneName,
         _instance: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
         Box::pin(async move {
             let action = match fault {
-                Fault::KillZone | Fault::KillNode | Fault::KillEngine => {
-                    ZoneAction::Start(zone.clone())
+                InjectedZoneFault::KillZone
+                | InjectedZoneFault::KillNode
+                | InjectedZoneFault::KillEngine => ControlSocketCommand::Start(zone.clone()),
+                InjectedZoneFault::PauseZone | InjectedZoneFault::PauseNode => {
+                    ControlSocketCommand::Resume(zone.clone())
                 }
-                Fault::PauseZone | Fault::PauseNode => ZoneAction::Resume(zone.clone()),
             };
             ask_control(&self.layout, &action).await.map(|_| ())
         })

@@ -7,13 +7,13 @@ use anyhow::{Context, bail};
 use futures_util::future::try_join_all;
 
 use quorate_base::ZoneName;
-use quorate_drills::{DatabaseTarget, DrillEngine, DrillInstance, DrillRegion, DrillRegions};
-use quorate_installation::config::Config;
-use quorate_installation::control_socket::{ZoneAction, ask_control};
+use quorate_drills::{DatabaseTarget, DrillEngine, DrillInstance, DrillRegion, RegionLossTarget};
+use quorate_installation::config::InstallationConfig;
+use quorate_installation::control_socket_client::{ControlSocketCommand, ask_control};
 use quorate_installation::layout::DataFolder;
 use quorate_rds::model::{Instance, InstanceStatus};
 
-use super::LiveRegion;
+use super::InstanceDrillRegion;
 
 const BACK_WITHIN: Duration = Duration::from_secs(60);
 const POLL_EVERY: Duration = Duration::from_millis(250);
@@ -21,9 +21,9 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 /// The two regions of the region-loss drill: one that is killed, and one that survives.
 pub struct LiveRegionPair {
     layout: DataFolder,
-    source: LiveRegion,
+    source: InstanceDrillRegion,
     source_arn: String,
-    other: LiveRegion,
+    other: InstanceDrillRegion,
 }
 
 fn is_available(instance: &Instance) -> bool {
@@ -34,7 +34,7 @@ impl LiveRegionPair {
     /// Connects to the first two regions of the `quorate up` that runs on a data folder.
     pub fn open(
         layout: &DataFolder,
-        config: &Config,
+        config: &InstallationConfig,
         engine: DrillEngine,
     ) -> anyhow::Result<LiveRegionPair> {
         let running = layout
@@ -45,7 +45,7 @@ impl LiveRegionPair {
                 "this drill needs two regions: give `quorate up` a second --region, or use --own"
             );
         };
-        let source = LiveRegion::named(layout, config, engine, first.clone())?;
+        let source = InstanceDrillRegion::named(layout, config, engine, first.clone())?;
         Ok(LiveRegionPair {
             layout: layout.clone(),
             source_arn: format!(
@@ -54,12 +54,12 @@ impl LiveRegionPair {
                 source.id()
             ),
             source,
-            other: LiveRegion::named(layout, config, engine, second.clone())?,
+            other: InstanceDrillRegion::named(layout, config, engine, second.clone())?,
         })
     }
 
-    async fn each_zone(&self, action: fn(ZoneName) -> ZoneAction) -> anyhow::Result<()> {
-        let rows = ask_control(&self.layout, &ZoneAction::List)
+    async fn each_zone(&self, action: fn(ZoneName) -> ControlSocketCommand) -> anyhow::Result<()> {
+        let rows = ask_control(&self.layout, &ControlSocketCommand::List)
             .await?
             .into_iter();
         let zones: BTreeSet<ZoneName> = rows
@@ -77,7 +77,7 @@ impl LiveRegionPair {
 
     /// Starts the lost region again, and deletes the drill's instances.
     pub async fn remove(self) -> anyhow::Result<()> {
-        self.each_zone(ZoneAction::Start).await?;
+        self.each_zone(ControlSocketCommand::Start).await?;
         let began = Instant::now();
         for region in [&self.other, &self.source] {
             loop {
@@ -95,7 +95,7 @@ impl LiveRegionPair {
     }
 }
 
-impl DrillRegions for LiveRegionPair {
+impl RegionLossTarget for LiveRegionPair {
     async fn create(&self) -> anyhow::Result<(DrillInstance, DatabaseTarget)> {
         let source = self.source.instance().await?;
         let id = self.other.id();
@@ -116,7 +116,7 @@ impl DrillRegions for LiveRegionPair {
     }
 
     async fn lose(&self) -> anyhow::Result<()> {
-        self.each_zone(ZoneAction::Kill).await
+        self.each_zone(ControlSocketCommand::Kill).await
     }
 
     async fn promote(&self) -> anyhow::Result<()> {

@@ -10,12 +10,13 @@ use tokio::time::Instant;
 use quorate_base::{AccountId, RegionName, UnixMillis};
 use quorate_control::{Catalog, EndpointAddress, Record};
 use quorate_drills::{
-    BoxedFuture, DatabaseTarget, DrillEngine, DrillEvent, DrillInstance, DrillRegion, InstanceState,
+    BoxedFuture, DatabaseTarget, DrillEngine, DrillInstance, DrillRegion, InstanceEvent,
+    ObservedInstanceState,
 };
 use quorate_installation::client::ApiClient;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_rds::clusters::model::{Cluster, ClusterStatus};
 use quorate_rds::model::{Event, Instance, InstanceStatus};
 use quorate_views::status::{RegionStatus, region_status};
@@ -27,8 +28,8 @@ const READY_WITHIN: Duration = Duration::from_secs(180);
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// A running region, and the DB instance that a drill creates in it.
-pub struct LiveRegion {
-    region: GatewayRegion,
+pub struct InstanceDrillRegion {
+    region: GatewayRegionClients,
     api: ApiClient,
     account: AccountId,
     id: String,
@@ -37,26 +38,26 @@ pub struct LiveRegion {
     endpoint_address: IpAddr,
 }
 
-impl LiveRegion {
+impl InstanceDrillRegion {
     /// Connects to the first region of the `quorate up` that runs on a data folder.
     pub fn open(
         layout: &DataFolder,
-        config: &Config,
+        config: &InstallationConfig,
         engine: DrillEngine,
-    ) -> anyhow::Result<LiveRegion> {
-        LiveRegion::named(layout, config, engine, layout.pick_region(None)?)
+    ) -> anyhow::Result<InstanceDrillRegion> {
+        InstanceDrillRegion::named(layout, config, engine, layout.pick_region(None)?)
     }
 
     pub(crate) fn named(
         layout: &DataFolder,
-        config: &Config,
+        config: &InstallationConfig,
         engine: DrillEngine,
         name: RegionName,
-    ) -> anyhow::Result<LiveRegion> {
+    ) -> anyhow::Result<InstanceDrillRegion> {
         let api = ApiClient::of(layout, name)?;
-        let region = GatewayRegion::follow(layout, &api.region)?;
+        let region = GatewayRegionClients::follow(layout, &api.region)?;
         let suffix: u32 = rand::rng().random();
-        Ok(LiveRegion {
+        Ok(InstanceDrillRegion {
             region,
             api,
             account: config.account_id.clone(),
@@ -240,11 +241,11 @@ impl LiveRegion {
         })
     }
 
-    async fn poll(&self, id: &str) -> anyhow::Result<InstanceState> {
+    async fn poll(&self, id: &str) -> anyhow::Result<ObservedInstanceState> {
         let stored = self.region.remote.catalog().read::<Instance>(id).await?;
         let instance = stored.with_context(|| format!("{id} is gone"))?.record;
         let topology = &instance.topology;
-        Ok(InstanceState {
+        Ok(ObservedInstanceState {
             status: instance.status.to_string(),
             primary_zone: topology.primary_zone(),
             standby_zone: topology.standby().map(|(node, _)| node.zone()),
@@ -255,12 +256,12 @@ impl LiveRegion {
     }
 }
 
-impl DrillRegion for LiveRegion {
+impl DrillRegion for InstanceDrillRegion {
     fn instance(&self) -> BoxedFuture<'_, anyhow::Result<DrillInstance>> {
         Box::pin(self.create())
     }
 
-    fn state<'a>(&'a self, id: &'a str) -> BoxedFuture<'a, anyhow::Result<InstanceState>> {
+    fn state<'a>(&'a self, id: &'a str) -> BoxedFuture<'a, anyhow::Result<ObservedInstanceState>> {
         Box::pin(self.poll(id))
     }
 
@@ -268,14 +269,14 @@ impl DrillRegion for LiveRegion {
         &'a self,
         id: &'a str,
         since: UnixMillis,
-    ) -> BoxedFuture<'a, anyhow::Result<Vec<DrillEvent>>> {
+    ) -> BoxedFuture<'a, anyhow::Result<Vec<InstanceEvent>>> {
         Box::pin(async move {
             let events = self.region.remote.catalog().list::<Event>().await?;
             Ok(events
                 .into_iter()
                 .map(|stored| stored.record)
                 .filter(|event| event.source_id == id && event.at >= since)
-                .map(|event| DrillEvent {
+                .map(|event| InstanceEvent {
                     at: event.at,
                     message: event.message,
                 })

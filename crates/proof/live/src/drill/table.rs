@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use quorate_base::{RegionName, ZoneName};
 use quorate_drills::{BoxedFuture, CallOutcome, DrillTable, ReadConsistency};
 use quorate_dynamodb::routing::{PartitionClient, RoutingTable};
-use quorate_installation::client::{ApiCall, ApiClient, ApiConnection};
+use quorate_installation::client::{ApiClient, ApiConnection, UnsignedApiCall};
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_oracle::WriteId;
 
 /// Timeout for a DynamoDB call. It exceeds the time that the server spends finding a leader and waiting for a quorum.
@@ -27,7 +27,7 @@ const ROW: &str = "row-";
 
 /// A table that a drill makes in the region of a data folder.
 pub struct LiveTable {
-    region: GatewayRegion,
+    region: GatewayRegionClients,
     calls: PartitionClient,
     api: ApiClient,
     name: String,
@@ -51,7 +51,7 @@ impl LiveTable {
         table: String,
     ) -> anyhow::Result<LiveTable> {
         let api = ApiClient::of(layout, name)?;
-        let region = GatewayRegion::follow(layout, &api.region)?;
+        let region = GatewayRegionClients::follow(layout, &api.region)?;
         let routes = Arc::new(RoutingTable::new(region.remote.catalog().view().clone()));
         Ok(LiveTable {
             calls: PartitionClient::new(region.caller.clone(), routes),
@@ -93,7 +93,7 @@ impl LiveTable {
             Some(connection) if !connection.is_closed() => connection,
             _ => self.api.connect().await?,
         };
-        let call = ApiCall::dynamodb(operation, body);
+        let call = UnsignedApiCall::dynamodb(operation, body);
         let (status, answer) = self.api.send(&mut connection, call).await?;
         let mut connections = self.connections.lock().expect("no holder panics");
         connections.insert(client, connection);
@@ -124,7 +124,9 @@ impl LiveTable {
             },
         });
         for operation in ["RegisterScalableTarget", "PutScalingPolicy"] {
-            self.api.call(ApiCall::scaling(operation, &target)).await?;
+            self.api
+                .call(UnsignedApiCall::scaling(operation, &target))
+                .await?;
         }
         self.wait_active().await
     }

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, ensure};
 
-use quorate_drills::Scenario;
+use quorate_drills::ProveScenario;
 use quorate_rds::blue_green::BlueGreenDeployment;
 use quorate_rds::offerings::family_of;
 use quorate_rds_api::deployment_status;
@@ -66,7 +66,7 @@ pub(super) async fn run(prover: &ScenarioRunner, stage: &ScenarioRegion) -> anyh
         .await?;
         passes("SWITCHOVER_IN_PROGRESS", "SWITCHOVER_COMPLETED").await
     };
-    trial(prover, stage, Scenario::BlueGreen, ledger, switch_over).await
+    trial(prover, stage, ProveScenario::BlueGreen, ledger, switch_over).await
 }
 
 async fn create_blue(stage: &ScenarioRegion) -> anyhow::Result<()> {

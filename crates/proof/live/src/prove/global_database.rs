@@ -3,14 +3,14 @@
 
 use anyhow::Context;
 
-use quorate_drills::Scenario;
+use quorate_drills::ProveScenario;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::global::GlobalCluster;
 
 use super::ScenarioRunner;
 use super::planned_changes::{ledger, trial};
 use super::scenario_region::ScenarioRegion;
-use crate::drill::LiveRegion;
+use crate::drill::InstanceDrillRegion;
 
 const CLUSTER: &str = "aurora";
 const GLOBAL: (&str, &str) = ("GlobalClusterIdentifier", "world");
@@ -18,7 +18,7 @@ const GLOBAL: (&str, &str) = ("GlobalClusterIdentifier", "world");
 pub(super) async fn run(
     prover: &ScenarioRunner,
     stage: &ScenarioRegion,
-    second: &LiveRegion,
+    second: &InstanceDrillRegion,
 ) -> anyhow::Result<()> {
     let first = &stage.region;
     prover.print_progress("creating a global cluster");
@@ -65,7 +65,7 @@ pub(super) async fn run(
     trial(
         prover,
         stage,
-        Scenario::GlobalDatabase,
+        ProveScenario::GlobalDatabase,
         ledger(target).await?,
         switch_over,
     )

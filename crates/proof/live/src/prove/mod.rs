@@ -3,8 +3,8 @@
 //! Must not check the results: `quorate_drills` measures, and says whether a promise held.
 
 mod blue_green;
-mod global;
 mod global_database;
+mod global_table;
 mod planned_changes;
 mod prerequisites;
 mod scenario_region;

@@ -6,8 +6,10 @@ use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use quorate_drills::{DatabaseTarget, FaultTrial, PostgresLedger, ProbeTarget, Scenario};
-use quorate_installation::client::ApiCall;
+use quorate_drills::{
+    DatabaseTarget, FaultTrialScenarios, PostgresLedger, ProbeTarget, ProveScenario,
+};
+use quorate_installation::client::UnsignedApiCall;
 use quorate_rds::model::Instance;
 use quorate_rds::proxies::Proxy;
 
@@ -15,18 +17,18 @@ use super::scenario_region::ScenarioRegion;
 use super::test_resources::instance;
 use super::{ScenarioRunner, blue_green};
 
-pub(super) const ROWS: [Scenario; 2] = [Scenario::Proxy, Scenario::BlueGreen];
+pub(super) const ROWS: [ProveScenario; 2] = [ProveScenario::Proxy, ProveScenario::BlueGreen];
 
 const CONNECTS_WITHIN: Duration = Duration::from_secs(60);
 const CONNECT_EVERY: Duration = Duration::from_millis(250);
 
 /// Runs those scenarios in `rows` that test a planned change (see `ROWS`), and reports their results. Their databases must already
 /// be available.
-pub(super) async fn run(prover: &ScenarioRunner, stage: &ScenarioRegion, rows: &[Scenario]) {
+pub(super) async fn run(prover: &ScenarioRunner, stage: &ScenarioRegion, rows: &[ProveScenario]) {
     for row in prover.open(rows) {
         let played = match row {
-            Scenario::Proxy => fail_over_behind_proxy(prover, stage).await,
-            Scenario::BlueGreen => blue_green::run(prover, stage).await,
+            ProveScenario::Proxy => fail_over_behind_proxy(prover, stage).await,
+            ProveScenario::BlueGreen => blue_green::run(prover, stage).await,
             _ => continue,
         };
         if let Err(why) = played {
@@ -44,13 +46,13 @@ pub(super) async fn ledger(target: DatabaseTarget) -> anyhow::Result<PostgresLed
 pub(super) async fn trial(
     prover: &ScenarioRunner,
     stage: &ScenarioRegion,
-    row: Scenario,
+    row: ProveScenario,
     ledger: PostgresLedger,
     change: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<()> {
     prover.print_progress(&format!("clients write: {row}"));
     let parts = vec![ProbeTarget::new("the endpoint", ledger, row.promise())];
-    let trial = FaultTrial::begin(vec![(row, parts)], prover.phase).await?;
+    let trial = FaultTrialScenarios::begin(vec![(row, parts)], prover.phase).await?;
     prover.report(
         trial
             .run(change, async { Ok(()) }, stage.wait_healthy())
@@ -77,7 +79,7 @@ async fn fail_over_behind_proxy(
     trial(
         prover,
         stage,
-        Scenario::Proxy,
+        ProveScenario::Proxy,
         ledger(add_proxy(stage, id).await?).await?,
         fail_over,
     )
@@ -91,8 +93,10 @@ pub(super) async fn add_proxy(stage: &ScenarioRegion, id: &str) -> anyhow::Resul
     let direct = region.target(instance(stage, id).await?.endpoint);
     let login = json!({ "username": direct.user, "password": direct.password });
     let secret = json!({ "Name": id, "SecretString": login.to_string() });
-    let secret: Value =
-        serde_json::from_slice(&api.call(ApiCall::secrets("CreateSecret", &secret)).await?)?;
+    let secret: Value = serde_json::from_slice(
+        &api.call(UnsignedApiCall::secrets("CreateSecret", &secret))
+            .await?,
+    )?;
     let proxy = [
         ("DBProxyName", id),
         ("EngineFamily", "POSTGRESQL"),

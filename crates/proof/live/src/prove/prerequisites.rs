@@ -1,32 +1,37 @@
 //! The host prerequisites of each scenario of `quorate prove`.
 
-use quorate_drills::Scenario;
+use quorate_drills::ProveScenario;
 use quorate_engines::{EngineError, RedisFlavour, find_memcached, find_redis};
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_postgres::find_postgres;
 use quorate_views::doctor::{self, FindingSeverity};
 
-use super::test_resources::TestResource;
+use super::test_resources::ScenarioResourceKind;
 
 /// Why the host cannot run a scenario, with the remedy; none if it can.
-pub(super) fn unmet_prerequisite(row: Scenario, config: &Config) -> Option<String> {
+pub(super) fn unmet_prerequisite(
+    row: ProveScenario,
+    config: &InstallationConfig,
+) -> Option<String> {
     let postgres = || {
         let found = find_postgres(&config.postgres_bin_dirs).map(|all| !all.is_empty());
         missing("PostgreSQL", "postgresql", found)
     };
-    match TestResource::of(row)? {
-        TestResource::Table => None,
-        TestResource::Instance => postgres(),
-        TestResource::Aurora => postgres().or_else(|| {
+    match ScenarioResourceKind::of(row)? {
+        ScenarioResourceKind::Table => None,
+        ScenarioResourceKind::Instance => postgres(),
+        ScenarioResourceKind::Aurora => postgres().or_else(|| {
             let mounts = doctor::aurora();
             (mounts.level != FindingSeverity::Ok).then(|| mounts.sentences())
         }),
-        TestResource::RedisGroup | TestResource::RedisCluster | TestResource::RedisDurable => {
+        ScenarioResourceKind::RedisGroup
+        | ScenarioResourceKind::RedisCluster
+        | ScenarioResourceKind::RedisDurable => {
             let found = find_redis(&config.cache_bin_dirs)
                 .map(|all| all.iter().any(|one| one.flavour == RedisFlavour::Redis));
             missing("Redis", "redis-server", found)
         }
-        TestResource::Memcached => {
+        ScenarioResourceKind::Memcached => {
             let found = find_memcached(&config.cache_bin_dirs).map(|all| !all.is_empty());
             missing("Memcached", "memcached", found)
         }

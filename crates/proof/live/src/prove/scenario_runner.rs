@@ -9,30 +9,30 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow};
 use tokio_util::sync::CancellationToken;
 
-use quorate_drills::{DrillEngine, Scenario, ScenarioReport};
-use quorate_installation::config::Config;
+use quorate_drills::{DrillEngine, ProveScenario, ScenarioReport};
+use quorate_installation::config::InstallationConfig;
 
 use super::scenario_region::ScenarioRegion;
-use super::{global, global_database, prerequisites, zone_failures};
-use crate::drill::{LiveRegion, TemporaryRegion};
+use super::{global_database, global_table, prerequisites, zone_failures};
+use crate::drill::{InstanceDrillRegion, TemporaryRegion};
 
 const REGIONS: [&str; 2] = ["us-east-1", "eu-west-1"];
 
 /// Runs the scenarios of `quorate prove`, and collects their reports.
 pub struct ScenarioRunner {
-    config: Config,
+    config: InstallationConfig,
     config_path: Option<PathBuf>,
     /// How long clients work before each fault, during it and after it.
     pub(super) phase: Duration,
     stop: CancellationToken,
     began: Instant,
-    reports: RefCell<BTreeMap<Scenario, ScenarioReport>>,
+    reports: RefCell<BTreeMap<ProveScenario, ScenarioReport>>,
 }
 
 impl ScenarioRunner {
     /// Creates the runner of `quorate prove`. `phase` is how long clients work before each fault, during it and after it.
     pub fn new(
-        config: Config,
+        config: InstallationConfig,
         config_path: Option<PathBuf>,
         phase: Duration,
         stop: CancellationToken,
@@ -49,18 +49,20 @@ impl ScenarioRunner {
 
     /// Runs these scenarios of `quorate prove`, and records a report for each. It fails only if a temporary region could not be
     /// removed.
-    pub async fn run(&mut self, rows: &[Scenario]) -> anyhow::Result<()> {
+    pub async fn run(&mut self, rows: &[ProveScenario]) -> anyhow::Result<()> {
         for row in rows {
             if let Some(why) = prerequisites::unmet_prerequisite(*row, &self.config) {
                 self.report([ScenarioReport::not_run(*row, why)]);
             }
         }
-        let (global, local): (Vec<_>, Vec<_>) = self
-            .open(rows)
-            .into_iter()
-            .partition(|row| matches!(row, Scenario::GlobalTable | Scenario::GlobalDatabase));
+        let (global, local): (Vec<_>, Vec<_>) = self.open(rows).into_iter().partition(|row| {
+            matches!(
+                row,
+                ProveScenario::GlobalTable | ProveScenario::GlobalDatabase
+            )
+        });
         // Losing exactly three copies needs two nodes in each zone. A single node holds two copies, which fail together.
-        let nodes = 1 + u32::from(local.contains(&Scenario::AuroraThreeCopies));
+        let nodes = 1 + u32::from(local.contains(&ProveScenario::AuroraThreeCopies));
         let in_zones = async |stage: &ScenarioRegion| zone_failures::run(self, stage, &local).await;
         let first = self
             .with_temporary_regions(&local, &REGIONS[..1], nodes, in_zones)
@@ -72,20 +74,24 @@ impl ScenarioRunner {
         first.and(second)
     }
 
-    async fn play_global(&self, stage: &ScenarioRegion, rows: &[Scenario]) -> anyhow::Result<()> {
-        if rows.contains(&Scenario::GlobalDatabase) {
-            let second = LiveRegion::named(
+    async fn play_global(
+        &self,
+        stage: &ScenarioRegion,
+        rows: &[ProveScenario],
+    ) -> anyhow::Result<()> {
+        if rows.contains(&ProveScenario::GlobalDatabase) {
+            let second = InstanceDrillRegion::named(
                 &stage.layout,
                 &self.config,
                 DrillEngine::Postgres,
                 REGIONS[1].parse()?,
             )?;
             if let Err(why) = global_database::run(self, stage, &second).await {
-                self.give_up(&[Scenario::GlobalDatabase], &why);
+                self.give_up(&[ProveScenario::GlobalDatabase], &why);
             }
         }
-        if rows.contains(&Scenario::GlobalTable) {
-            global::run(self, stage).await?;
+        if rows.contains(&ProveScenario::GlobalTable) {
+            global_table::run(self, stage).await?;
         }
         Ok(())
     }
@@ -99,7 +105,7 @@ impl ScenarioRunner {
     /// Then removes the regions.
     async fn with_temporary_regions(
         &self,
-        rows: &[Scenario],
+        rows: &[ProveScenario],
         regions: &[&str],
         nodes_per_zone: u32,
         play: impl AsyncFnOnce(&ScenarioRegion) -> anyhow::Result<()>,
@@ -143,7 +149,7 @@ impl ScenarioRunner {
     }
 
     /// The scenarios among `rows` that have no report yet.
-    pub(super) fn open(&self, rows: &[Scenario]) -> Vec<Scenario> {
+    pub(super) fn open(&self, rows: &[ProveScenario]) -> Vec<ProveScenario> {
         let reports = self.reports.borrow();
         let open = rows.iter().filter(|row| !reports.contains_key(row));
         open.copied().collect()
@@ -155,7 +161,7 @@ impl ScenarioRunner {
     }
 
     /// Reports each of these scenarios as not run, unless it already has a report.
-    pub(super) fn give_up(&self, rows: &[Scenario], why: &anyhow::Error) {
+    pub(super) fn give_up(&self, rows: &[ProveScenario], why: &anyhow::Error) {
         let why = format!("{why:#}");
         let why = format!("The row was not run: {}.", why.trim_end_matches('.'));
         let open = self.open(rows).into_iter();

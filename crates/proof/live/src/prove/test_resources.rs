@@ -5,12 +5,12 @@ use anyhow::Context;
 use quorate_base::ZoneName;
 use quorate_control::EndpointAddress;
 use quorate_drills::{
-    DrillRegion, DrillTable, MemcachedLedger, PostgresLedger, ProbeTarget, ReadConsistency,
-    RedisLedger, Scenario, ServiceGuarantees,
+    DrillRegion, DrillTable, MemcachedLedger, PostgresLedger, ProbeTarget, ProveScenario,
+    ReadConsistency, RedisLedger, ServiceGuarantees,
 };
 use quorate_elasticache::model::{Cache, CacheStatus};
 use quorate_rds::model::{Instance, InstanceStatus};
-use quorate_views::status::ResourceStatus;
+use quorate_views::status::MemberStatusRow;
 
 use super::scenario_region::ScenarioRegion;
 use crate::drill::TableLedger;
@@ -23,7 +23,7 @@ const SHARDS: usize = 3;
 
 /// A test resource in the first region, shared by all scenarios of its service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum TestResource {
+pub(super) enum ScenarioResourceKind {
     Table,
     Instance,
     Aurora,
@@ -33,36 +33,41 @@ pub(super) enum TestResource {
     Memcached,
 }
 
-impl TestResource {
+impl ScenarioResourceKind {
     /// The shared resource that a scenario runs against. None for the global table, which its scenario creates.
-    pub(super) fn of(row: Scenario) -> Option<TestResource> {
+    pub(super) fn of(row: ProveScenario) -> Option<ScenarioResourceKind> {
         Some(match row {
-            Scenario::MultiAz | Scenario::ReadReplica | Scenario::Proxy | Scenario::BlueGreen => {
-                TestResource::Instance
+            ProveScenario::MultiAz
+            | ProveScenario::ReadReplica
+            | ProveScenario::Proxy
+            | ProveScenario::BlueGreen => ScenarioResourceKind::Instance,
+            ProveScenario::Aurora
+            | ProveScenario::AuroraThreeCopies
+            | ProveScenario::AuroraReader
+            | ProveScenario::GlobalDatabase => ScenarioResourceKind::Aurora,
+            ProveScenario::DynamoDbStrong | ProveScenario::DynamoDbEventual => {
+                ScenarioResourceKind::Table
             }
-            Scenario::Aurora
-            | Scenario::AuroraThreeCopies
-            | Scenario::AuroraReader
-            | Scenario::GlobalDatabase => TestResource::Aurora,
-            Scenario::DynamoDbStrong | Scenario::DynamoDbEventual => TestResource::Table,
-            Scenario::RedisGroup | Scenario::RedisNoWait => TestResource::RedisGroup,
-            Scenario::RedisCluster => TestResource::RedisCluster,
-            Scenario::RedisDurable => TestResource::RedisDurable,
-            Scenario::Memcached => TestResource::Memcached,
-            Scenario::GlobalTable => return None,
+            ProveScenario::RedisGroup | ProveScenario::RedisNoWait => {
+                ScenarioResourceKind::RedisGroup
+            }
+            ProveScenario::RedisCluster => ScenarioResourceKind::RedisCluster,
+            ProveScenario::RedisDurable => ScenarioResourceKind::RedisDurable,
+            ProveScenario::Memcached => ScenarioResourceKind::Memcached,
+            ProveScenario::GlobalTable => return None,
         })
     }
 
     /// The test resource's identifier, which is also the prefix of its members' identifiers.
     fn id(self, stage: &ScenarioRegion) -> &str {
         match self {
-            TestResource::Table => stage.table.name(),
-            TestResource::Instance => stage.region.id(),
-            TestResource::Aurora => "aurora",
-            TestResource::RedisGroup => "group",
-            TestResource::RedisCluster => "shards",
-            TestResource::RedisDurable => "durable",
-            TestResource::Memcached => "memcached",
+            ScenarioResourceKind::Table => stage.table.name(),
+            ScenarioResourceKind::Instance => stage.region.id(),
+            ScenarioResourceKind::Aurora => "aurora",
+            ScenarioResourceKind::RedisGroup => "group",
+            ScenarioResourceKind::RedisCluster => "shards",
+            ScenarioResourceKind::RedisDurable => "durable",
+            ScenarioResourceKind::Memcached => "memcached",
         }
     }
 
@@ -71,17 +76,19 @@ impl TestResource {
         let region = &stage.region;
         let id = self.id(stage);
         match self {
-            TestResource::Table => stage.table.create().await,
-            TestResource::Instance => region.instance().await.map(drop),
-            TestResource::Aurora => region.create_cluster(id, AURORA_MEMBERS).await,
-            TestResource::RedisGroup => region.create_group(id, &[("NumCacheClusters", "3")]).await,
-            TestResource::RedisCluster => {
+            ScenarioResourceKind::Table => stage.table.create().await,
+            ScenarioResourceKind::Instance => region.instance().await.map(drop),
+            ScenarioResourceKind::Aurora => region.create_cluster(id, AURORA_MEMBERS).await,
+            ScenarioResourceKind::RedisGroup => {
+                region.create_group(id, &[("NumCacheClusters", "3")]).await
+            }
+            ScenarioResourceKind::RedisCluster => {
                 // With two replicas a shard has one left for `WAIT 1`, whichever zone dies.
                 let shards = SHARDS.to_string();
                 let shape = [("NumNodeGroups", &*shards), ("ReplicasPerNodeGroup", "2")];
                 region.create_group(id, &shape).await
             }
-            TestResource::RedisDurable => {
+            ScenarioResourceKind::RedisDurable => {
                 let shape = [
                     ("ClusterMode", "enabled"),
                     ("NumNodeGroups", "1"),
@@ -91,7 +98,7 @@ impl TestResource {
                 ];
                 region.create_group(id, &shape).await
             }
-            TestResource::Memcached => {
+            ScenarioResourceKind::Memcached => {
                 let cluster = [
                     ("CacheClusterId", id),
                     ("Engine", "memcached"),
@@ -107,13 +114,15 @@ impl TestResource {
     /// Waits until this service's test resource is available.
     pub(super) async fn available(self, stage: &ScenarioRegion) -> anyhow::Result<()> {
         match self {
-            TestResource::Table => Ok(()),
-            TestResource::Instance => instance(stage, self.id(stage)).await.map(drop),
-            TestResource::Aurora => stage.region.ready_cluster(self.id(stage)).await.map(drop),
-            TestResource::RedisGroup
-            | TestResource::RedisCluster
-            | TestResource::RedisDurable
-            | TestResource::Memcached => self.cache(stage).await.map(drop),
+            ScenarioResourceKind::Table => Ok(()),
+            ScenarioResourceKind::Instance => instance(stage, self.id(stage)).await.map(drop),
+            ScenarioResourceKind::Aurora => {
+                stage.region.ready_cluster(self.id(stage)).await.map(drop)
+            }
+            ScenarioResourceKind::RedisGroup
+            | ScenarioResourceKind::RedisCluster
+            | ScenarioResourceKind::RedisDurable
+            | ScenarioResourceKind::Memcached => self.cache(stage).await.map(drop),
         }
     }
 
@@ -125,7 +134,7 @@ impl TestResource {
     pub(super) async fn members(
         self,
         stage: &ScenarioRegion,
-    ) -> anyhow::Result<Vec<ResourceStatus>> {
+    ) -> anyhow::Result<Vec<MemberStatusRow>> {
         let mut members = stage.region.status().await?.resources;
         members.retain(|member| member.id.starts_with(self.id(stage)));
         Ok(members)
@@ -136,7 +145,7 @@ impl TestResource {
         self,
         stage: &ScenarioRegion,
     ) -> anyhow::Result<Vec<ZoneName>> {
-        if self == TestResource::Table {
+        if self == ScenarioResourceKind::Table {
             return Ok(vec![stage.table.leader_zone().await?]);
         }
         let mut members = self.members(stage).await?;
@@ -152,7 +161,7 @@ pub(super) async fn instance(stage: &ScenarioRegion, id: &str) -> anyhow::Result
 
 /// Gives the instance a read replica outside its primary's zone, and waits for it.
 pub(super) async fn add_replica(stage: &ScenarioRegion) -> anyhow::Result<()> {
-    let leading = TestResource::Instance.leading_zones(stage).await?;
+    let leading = ScenarioResourceKind::Instance.leading_zones(stage).await?;
     let nodes = stage.region.status().await?.nodes;
     let elsewhere = nodes.iter().rfind(|node| !leading.contains(&node.zone));
     let zone = elsewhere
@@ -173,10 +182,10 @@ pub(super) async fn add_replica(stage: &ScenarioRegion) -> anyhow::Result<()> {
 /// writes.
 pub(super) async fn parts(
     stage: &ScenarioRegion,
-    row: Scenario,
+    row: ProveScenario,
     zone: &ZoneName,
 ) -> anyhow::Result<Vec<ProbeTarget>> {
-    let service = TestResource::of(row).context("the row needs several regions")?;
+    let service = ScenarioResourceKind::of(row).context("the row needs several regions")?;
     let run = rand::random::<u32>();
     let promise = row.promise();
     let region = &stage.region;
@@ -188,17 +197,17 @@ pub(super) async fn parts(
     // A scenario that allows stale reads uses a replica or the reader endpoint, as users would.
     let is_fresh = promise.fresh_reads;
     match service {
-        TestResource::Instance => {
+        ScenarioResourceKind::Instance => {
             let writes = instance(stage, id).await?.endpoint;
             let reads = instance(stage, if is_fresh { id } else { REPLICA }).await?;
             database("the instance", writes, reads.endpoint).await
         }
-        TestResource::Aurora => {
+        ScenarioResourceKind::Aurora => {
             let at = region.ready_cluster(id).await?.endpoints;
             let reads = if is_fresh { at.writer } else { at.reader };
             database("the cluster", at.writer, reads).await
         }
-        TestResource::Table => {
+        ScenarioResourceKind::Table => {
             let freshness = match is_fresh {
                 true => ReadConsistency::Strong,
                 false => ReadConsistency::Eventual,
@@ -206,11 +215,11 @@ pub(super) async fn parts(
             let ledger = TableLedger::new(&stage.table, &stage.table, freshness);
             Ok(vec![ProbeTarget::new("the table", ledger, promise)])
         }
-        TestResource::RedisGroup | TestResource::RedisCluster | TestResource::RedisDurable => {
-            redis_parts(stage, service, row, run).await
-        }
-        TestResource::Memcached => {
-            let part = |node: ResourceStatus| {
+        ScenarioResourceKind::RedisGroup
+        | ScenarioResourceKind::RedisCluster
+        | ScenarioResourceKind::RedisDurable => redis_parts(stage, service, row, run).await,
+        ScenarioResourceKind::Memcached => {
+            let part = |node: MemberStatusRow| {
                 let at = region.at(EndpointAddress {
                     host: node.endpoint_host,
                     port: node.endpoint_port,
@@ -235,8 +244,8 @@ pub(super) async fn parts(
 
 async fn redis_parts(
     stage: &ScenarioRegion,
-    service: TestResource,
-    row: Scenario,
+    service: ScenarioResourceKind,
+    row: ProveScenario,
     run: u32,
 ) -> anyhow::Result<Vec<ProbeTarget>> {
     let cache = service.cache(stage).await?;
@@ -248,9 +257,9 @@ async fn redis_parts(
         writes: stage.region.at(cache.endpoint),
         reads: stage.region.at(reads),
         key: format!("ledger:{run}"),
-        waits: matches!(row, Scenario::RedisGroup | Scenario::RedisCluster),
+        waits: matches!(row, ProveScenario::RedisGroup | ProveScenario::RedisCluster),
     };
-    if service != TestResource::RedisCluster {
+    if service != ScenarioResourceKind::RedisCluster {
         return Ok(vec![ProbeTarget::new("the group", ledger, row.promise())]);
     }
     let shards = ledger.on_each_shard(SHARDS).await?.into_iter();

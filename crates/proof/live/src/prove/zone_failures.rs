@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use anyhow::{Context, ensure};
 
 use quorate_base::ZoneName;
-use quorate_drills::{FaultTrial, Scenario};
+use quorate_drills::{FaultTrialScenarios, ProveScenario};
 
 use super::scenario_region::ScenarioRegion;
-use super::test_resources::{TestResource, add_replica, parts};
+use super::test_resources::{ScenarioResourceKind, add_replica, parts};
 use super::{ScenarioRunner, planned_changes};
 
 /// Maximum zone failures to inject. Three zones need three, and more only if leaders move by themselves.
@@ -18,14 +18,16 @@ const TRIALS_MAX: usize = 6;
 pub(super) async fn run(
     prover: &ScenarioRunner,
     stage: &ScenarioRegion,
-    rows: &[Scenario],
+    rows: &[ProveScenario],
 ) -> anyhow::Result<()> {
     create(prover, stage, rows).await;
     stage.wait_healthy().await?;
     let mut plain = rows.to_vec();
-    plain.retain(|row| *row != Scenario::AuroraThreeCopies && !planned_changes::ROWS.contains(row));
+    plain.retain(|row| {
+        *row != ProveScenario::AuroraThreeCopies && !planned_changes::ROWS.contains(row)
+    });
     // Put services with a single leader first, so that they choose the zone to kill. The others have leaders in every zone.
-    plain.sort_by_key(|row| TestResource::of(*row));
+    plain.sort_by_key(|row| ScenarioResourceKind::of(*row));
     for _ in 0..TRIALS_MAX {
         let open = prover.open(&plain);
         let Some(first) = open.first() else { break };
@@ -37,7 +39,10 @@ pub(super) async fn run(
             stage.revive().await?;
         }
     }
-    if prover.open(rows).contains(&Scenario::AuroraThreeCopies) {
+    if prover
+        .open(rows)
+        .contains(&ProveScenario::AuroraThreeCopies)
+    {
         lose_zone_and_copy(prover, stage).await?;
     }
     planned_changes::run(prover, stage, rows).await;
@@ -49,16 +54,16 @@ pub(super) async fn run(
 }
 
 /// Creates all resources concurrently. A failure affects only the scenarios that use that resource.
-async fn create(prover: &ScenarioRunner, stage: &ScenarioRegion, rows: &[Scenario]) {
+async fn create(prover: &ScenarioRunner, stage: &ScenarioRegion, rows: &[ProveScenario]) {
     prover.print_progress("creating the resources");
-    let services = || -> BTreeSet<TestResource> {
+    let services = || -> BTreeSet<ScenarioResourceKind> {
         let open = prover.open(rows).into_iter();
-        open.filter_map(TestResource::of).collect()
+        open.filter_map(ScenarioResourceKind::of).collect()
     };
     let note = |service, made: anyhow::Result<()>| {
         if let Err(why) = made {
             let mut its = rows.to_vec();
-            its.retain(|row| TestResource::of(*row) == Some(service));
+            its.retain(|row| ScenarioResourceKind::of(*row) == Some(service));
             prover.give_up(&its, &why);
         }
     };
@@ -67,26 +72,29 @@ async fn create(prover: &ScenarioRunner, stage: &ScenarioRegion, rows: &[Scenari
     }
     for service in services() {
         note(service, service.available(stage).await);
-        if service == TestResource::Instance
-            && prover.open(rows).contains(&Scenario::ReadReplica)
+        if service == ScenarioResourceKind::Instance
+            && prover.open(rows).contains(&ProveScenario::ReadReplica)
             && let Err(why) = add_replica(stage).await
         {
-            prover.give_up(&[Scenario::ReadReplica], &why);
+            prover.give_up(&[ProveScenario::ReadReplica], &why);
         }
     }
 }
 
-async fn leading_zones(stage: &ScenarioRegion, row: Scenario) -> anyhow::Result<Vec<ZoneName>> {
-    let service = TestResource::of(row).context("the row needs several regions")?;
+async fn leading_zones(
+    stage: &ScenarioRegion,
+    row: ProveScenario,
+) -> anyhow::Result<Vec<ZoneName>> {
+    let service = ScenarioResourceKind::of(row).context("the row needs several regions")?;
     service.leading_zones(stage).await
 }
 
 /// The scenarios whose resource has a primary in this zone.
 async fn led_from(
     stage: &ScenarioRegion,
-    rows: &[Scenario],
+    rows: &[ProveScenario],
     zone: &ZoneName,
-) -> anyhow::Result<Vec<Scenario>> {
+) -> anyhow::Result<Vec<ProveScenario>> {
     let mut hit = Vec::new();
     for row in rows {
         if leading_zones(stage, *row).await?.contains(zone) {
@@ -99,7 +107,7 @@ async fn led_from(
 async fn lose_zone(
     prover: &ScenarioRunner,
     stage: &ScenarioRegion,
-    rows: &[Scenario],
+    rows: &[ProveScenario],
     zone: &ZoneName,
 ) -> anyhow::Result<()> {
     let names: Vec<_> = rows.iter().map(|row| row.name()).collect();
@@ -108,7 +116,7 @@ async fn lose_zone(
     for row in rows {
         probed.push((*row, parts(stage, *row, zone).await?));
     }
-    let mut trial = FaultTrial::begin(probed, prover.phase).await?;
+    let mut trial = FaultTrialScenarios::begin(probed, prover.phase).await?;
     // A zone failure that misses a resource's leader proves nothing. Such a scenario is repeated with another zone failure.
     let hit = led_from(stage, rows, zone).await?;
     for row in rows.iter().filter(|row| !hit.contains(row)) {
@@ -129,10 +137,10 @@ async fn lose_zone(
 /// Kills the zone of Aurora's writer and one more node, which leaves three of the volume's six copies. That node is restarted
 /// before the zone.
 async fn lose_zone_and_copy(prover: &ScenarioRunner, stage: &ScenarioRegion) -> anyhow::Result<()> {
-    let row = Scenario::AuroraThreeCopies;
+    let row = ProveScenario::AuroraThreeCopies;
     let zone = leading_zones(stage, row).await?.pop();
     let zone = zone.context("the cluster has no writer")?;
-    let members = TestResource::Aurora.members(stage).await?;
+    let members = ScenarioResourceKind::Aurora.members(stage).await?;
     // Pick a node that is no Raft voter, or the catalog would lose its quorum too. Prefer a node without an Aurora reader.
     let nodes = stage.region.status().await?.nodes.into_iter();
     let node = nodes
@@ -141,7 +149,7 @@ async fn lose_zone_and_copy(prover: &ScenarioRunner, stage: &ScenarioRegion) -> 
         .context("no zone has a second node")?;
     prover.print_progress(&format!("clients write: {row}"));
     let probed = vec![(row, parts(stage, row, &zone).await?)];
-    let trial = FaultTrial::begin(probed, prover.phase).await?;
+    let trial = FaultTrialScenarios::begin(probed, prover.phase).await?;
     let strike = async {
         prover.print_progress(&format!("killing {} and {zone}", node.node));
         // Kill the extra node first, so that the volume has no write quorum when the writer dies, and no reader is promoted in

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_volume::protocol::{GroupIndex, LogTruncation, Lsn, TruncationHistory};
 
 use super::InvariantViolation;
-use crate::ground_truth::CreatedRecord;
+use crate::ground_truth::GroundTruthLogRecord;
 
 /// Checks that the log truncations `after` are those of `before` plus one, minus those that the new one covers. Also checks that
 /// the durable LSN (VDL) does not fall.
@@ -30,7 +30,7 @@ pub(crate) fn truncations_are_kept(
 /// come from the writer whose LSN range it is in, and follow its predecessor in its protection group.
 pub(crate) fn log_is_complete(
     history: &TruncationHistory,
-    made: &BTreeMap<Lsn, CreatedRecord>,
+    made: &BTreeMap<Lsn, GroundTruthLogRecord>,
 ) -> Result<(), InvariantViolation> {
     let fail = |why: String| {
         Err(InvariantViolation::NotAPrefix(format!(
@@ -68,7 +68,9 @@ pub(crate) fn log_is_complete(
 
 #[cfg(test)]
 mod tests {
-    use quorate_volume::protocol::{PageChange, PageId, RecordHeader, RedoRecord, VolumeEpoch};
+    use quorate_volume::protocol::{
+        PageChange, PageId, RecordLogPosition, RedoRecord, VolumeEpoch,
+    };
 
     use super::*;
 
@@ -80,8 +82,8 @@ mod tests {
         }
     }
 
-    fn made(lsn: u64, epoch: u64, consistency_point: bool) -> (Lsn, CreatedRecord) {
-        let header = RecordHeader {
+    fn made(lsn: u64, epoch: u64, consistency_point: bool) -> (Lsn, GroundTruthLogRecord) {
+        let header = RecordLogPosition {
             lsn: Lsn(lsn),
             previous: Lsn(lsn - 1),
             epoch: VolumeEpoch(epoch),
@@ -93,7 +95,7 @@ mod tests {
             change: PageChange::Mark,
         };
         let group = GroupIndex(0);
-        (Lsn(lsn), CreatedRecord { group, record })
+        (Lsn(lsn), GroundTruthLogRecord { group, record })
     }
 
     #[test]
@@ -121,7 +123,7 @@ mod tests {
         let unlinked = BTreeMap::from([made(1, 1, true), made(2, 1, true)]);
         let unlinked = unlinked.into_iter().map(|(lsn, made)| {
             let group = GroupIndex(lsn.0 as u32);
-            (lsn, CreatedRecord { group, ..made })
+            (lsn, GroundTruthLogRecord { group, ..made })
         });
         assert!(log_is_complete(&history, &unlinked.collect()).is_err());
         let inside = BTreeMap::from([made(1, 1, true), made(2, 1, false)]);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_volume::protocol::{Lsn, RedoRecord, SegmentState, VolumeEpoch};
+use quorate_volume::protocol::{Lsn, RedoRecord, SegmentProtocolState, VolumeEpoch};
 
 use super::InvariantViolation;
 
@@ -21,7 +21,7 @@ fn chain_end(base: Lsn, records: &BTreeMap<Lsn, RedoRecord>) -> Lsn {
 
 /// Checks the invariants of one volume segment. `promised` is the highest epoch that its node has promised in a reply.
 pub(crate) fn copy_is_intact(
-    state: &SegmentState,
+    state: &SegmentProtocolState,
     base: Lsn,
     scl: Lsn,
     records: &BTreeMap<Lsn, RedoRecord>,
@@ -56,15 +56,15 @@ pub(crate) fn copy_is_intact(
 #[cfg(test)]
 mod tests {
     use quorate_volume::protocol::{
-        DurablePoint, LogTruncation, MembershipEpoch, PageChange, PageId, RecordHeader,
-        TruncationHistory,
+        AnnouncedDurablePoint, LogTruncation, MembershipEpoch, PageChange, PageId,
+        RecordLogPosition, TruncationHistory,
     };
 
     use super::*;
 
     fn records(of: &[(u64, u64, u64)]) -> BTreeMap<Lsn, RedoRecord> {
         let record = |(lsn, previous, epoch): &(u64, u64, u64)| {
-            let header = RecordHeader {
+            let header = RecordLogPosition {
                 lsn: Lsn(*lsn),
                 previous: Lsn(*previous),
                 epoch: VolumeEpoch(*epoch),
@@ -80,19 +80,19 @@ mod tests {
         of.iter().map(record).collect()
     }
 
-    fn state() -> SegmentState {
+    fn state() -> SegmentProtocolState {
         let cut = |epoch, at, start| LogTruncation {
             epoch: VolumeEpoch(epoch),
             at: Lsn(at),
             start: Lsn(start),
         };
-        SegmentState {
+        SegmentProtocolState {
             promised: VolumeEpoch(2),
             history: TruncationHistory::default()
                 .with(cut(1, 0, 1))
                 .with(cut(2, 5, 100)),
             membership: MembershipEpoch(1),
-            complete: DurablePoint {
+            complete: AnnouncedDurablePoint {
                 vdl: Lsn(5),
                 tail: Lsn(5),
             },

@@ -3,7 +3,7 @@
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use quorate_installation::client::{ApiCall, ApiClient, ApiRefusal};
+use quorate_installation::client::{ApiClient, ApiRefusal, UnsignedApiCall};
 use quorate_wire::client::{at, from_xml, text};
 
 /// A kind of resource that `connect` supports, and where its Describe response has the endpoints.
@@ -42,9 +42,9 @@ impl ConnectableKind {
         let mut parameters = vec![(self.id, id)];
         parameters.extend((self.noun == "CacheCluster").then_some(("ShowCacheNodeInfo", "true")));
         let call = if self.prefix == "cache" {
-            ApiCall::caches
+            UnsignedApiCall::caches
         } else {
-            ApiCall::rds
+            UnsignedApiCall::rds
         };
         // A name that is valid in one service may be invalid in another, so treat that error as not found.
         let is_absent =
@@ -128,7 +128,7 @@ impl ConnectTarget {
     pub(super) async fn password(&self, api: &ApiClient) -> anyhow::Result<Option<String>> {
         if let Some(arn) = self.member("MasterUserSecret.SecretArn") {
             let answer: Value =
-                serde_json::from_slice(&api.call(ApiCall::secret_value(&arn)).await?)?;
+                serde_json::from_slice(&api.call(UnsignedApiCall::secret_value(&arn)).await?)?;
             return Ok(Some(text(
                 &serde_json::from_str(&text(&answer, "SecretString"))?,
                 "password",

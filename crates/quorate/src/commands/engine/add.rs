@@ -7,15 +7,17 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 
 use quorate_engines::{AddedEngineVersion, StagedRootfs};
-use quorate_images::{Image, PullProgress, RegistrySettings, open_archive, pull, unpack};
-use quorate_installation::config::Config;
+use quorate_images::{
+    LocalContainerImage, PullProgress, RegistrySettings, open_archive, pull, unpack,
+};
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_installation::region_setup::make_open_folder;
 
 use super::open;
-use super::test_run::{EngineLimitations, try_root};
+use super::test_run::{LimitationsByEngine, try_root};
 use crate::cli::EngineAddArgs;
-use crate::engines::{DiscoveredEngine, HostEngines};
+use crate::engines::{DiscoveredEngine, HostEngineFinder};
 use crate::output::say;
 
 /// The interval between updates of an image layer's download progress on a terminal.
@@ -25,7 +27,7 @@ const DIGEST_LENGTH: usize = 16;
 
 /// Adds the engines found in a registry's image, an image file, or a root file system.
 pub(super) async fn add(args: EngineAddArgs) -> anyhow::Result<()> {
-    let config = Config::load(args.host.config.as_deref())?;
+    let config = InstallationConfig::load(args.host.config.as_deref())?;
     let (layout, engines) = open(&args.host, &config)?;
     make_open_folder(layout.root())?;
     let adding = EngineInstaller {
@@ -68,7 +70,7 @@ fn login(user: String) -> anyhow::Result<(String, String)> {
 /// The context of one `quorate engine add` command.
 struct EngineInstaller<'a> {
     layout: &'a DataFolder,
-    engines: &'a HostEngines,
+    engines: &'a HostEngineFinder,
     /// Whether database engines are started and replicated as a test before they are added.
     tries: bool,
 }
@@ -99,7 +101,7 @@ impl EngineInstaller<'_> {
     async fn add_image(
         &self,
         growing: StagedRootfs,
-        image: &Image,
+        image: &LocalContainerImage,
         progress: &mut ProgressDisplay,
     ) -> anyhow::Result<()> {
         let root = growing.folder().join("root");
@@ -120,9 +122,9 @@ impl EngineInstaller<'_> {
         self.note(found, &limits, &kept, Some(&from))
     }
 
-    async fn try_out(&self, root: &Path) -> anyhow::Result<EngineLimitations> {
+    async fn try_out(&self, root: &Path) -> anyhow::Result<LimitationsByEngine> {
         if !self.tries {
-            return Ok(EngineLimitations::new());
+            return Ok(LimitationsByEngine::new());
         }
         try_root(
             self.layout,
@@ -135,7 +137,7 @@ impl EngineInstaller<'_> {
     fn note(
         &self,
         found: Vec<DiscoveredEngine>,
-        limits: &EngineLimitations,
+        limits: &LimitationsByEngine,
         root: &Path,
         image: Option<&str>,
     ) -> anyhow::Result<()> {
@@ -158,10 +160,10 @@ impl EngineInstaller<'_> {
 }
 
 /// Finds the usable engines in a root file system, and reports why each other server is unusable.
-fn find(engines: &HostEngines, root: &Path) -> anyhow::Result<Vec<DiscoveredEngine>> {
+fn find(engines: &HostEngineFinder, root: &Path) -> anyhow::Result<Vec<DiscoveredEngine>> {
     let root = engines.root(root.to_path_buf());
     let found = engines.in_root(&root)?;
-    let skipped = HostEngines::skipped_in(&root)?;
+    let skipped = HostEngineFinder::skipped_in(&root)?;
     ensure!(
         !found.is_empty() || skipped.is_empty(),
         "no engine can be added: {}",

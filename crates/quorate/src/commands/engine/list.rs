@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 
 use super::open;
-use crate::cli::EngineOptions;
+use crate::cli::EngineFolderOptions;
 use crate::output::{print_json, print_table};
 
 /// One row of `quorate engine list`: an engine that this host can run.
@@ -23,8 +23,8 @@ struct EngineRow {
 }
 
 /// Lists the engines that nodes on this host can run.
-pub(super) fn list(host: &EngineOptions, json: bool) -> anyhow::Result<()> {
-    let (_, engines) = open(host, &Config::load(host.config.as_deref())?)?;
+pub(super) fn list(host: &EngineFolderOptions, json: bool) -> anyhow::Result<()> {
+    let (_, engines) = open(host, &InstallationConfig::load(host.config.as_deref())?)?;
     let added = &engines.known;
     let rows: Vec<EngineRow> = engines
         .all(added)?

@@ -5,12 +5,12 @@ mod list;
 mod remove;
 mod test_run;
 
-use quorate_engines::{EngineAccount, EngineVersionStore};
-use quorate_installation::config::Config;
+use quorate_engines::{EngineOsAccount, EngineVersionStore};
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 
-use crate::cli::{EngineArgs, EngineCommand, EngineOptions};
-use crate::engines::HostEngines;
+use crate::cli::{EngineArgs, EngineCommand, EngineFolderOptions};
+use crate::engines::HostEngineFinder;
 
 /// Lists the engines of this host, adds some or removes one.
 pub(crate) async fn engine(args: EngineArgs) -> anyhow::Result<()> {
@@ -26,11 +26,14 @@ pub(crate) async fn engine(args: EngineArgs) -> anyhow::Result<()> {
 }
 
 /// Opens the host's data folder, and loads the engine versions that are available on the host.
-fn open(host: &EngineOptions, config: &Config) -> anyhow::Result<(DataFolder, HostEngines)> {
+fn open(
+    host: &EngineFolderOptions,
+    config: &InstallationConfig,
+) -> anyhow::Result<(DataFolder, HostEngineFinder)> {
     let layout = host.data.layout()?;
-    let account = EngineAccount::resolve(Some(&config.engine_account))?;
+    let account = EngineOsAccount::resolve(Some(&config.engine_account))?;
     let store = EngineVersionStore::new(layout.engines());
     let known = store.list()?;
-    let engines = HostEngines::new(config, account, store, known);
+    let engines = HostEngineFinder::new(config, account, store, known);
     Ok((layout, engines))
 }

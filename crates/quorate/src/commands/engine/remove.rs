@@ -7,15 +7,15 @@ use anyhow::{Context, ensure};
 use quorate_base::RegionName;
 use quorate_elasticache::model::Cache;
 use quorate_engines::AddedEngineVersion;
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, reported_name};
 use quorate_rds::offerings::{EngineProgram, program_version};
 
 use super::open;
-use crate::cli::{EngineNameAndVersion, EngineOptions};
+use crate::cli::{EngineFolderOptions, EngineNameAndVersion};
 use crate::output::say;
 
 /// The timeout for listing a region's resources.
@@ -23,7 +23,7 @@ const ANSWER_WAIT: Duration = Duration::from_secs(10);
 
 /// Removes an engine that was added.
 pub(super) async fn remove(
-    host: &EngineOptions,
+    host: &EngineFolderOptions,
     engine: &EngineNameAndVersion,
     force: bool,
 ) -> anyhow::Result<()> {
@@ -31,7 +31,7 @@ pub(super) async fn remove(
         engine: name,
         version,
     } = engine;
-    let (layout, engines) = open(host, &Config::load(host.config.as_deref())?)?;
+    let (layout, engines) = open(host, &InstallationConfig::load(host.config.as_deref())?)?;
     let is_it = |one: &&AddedEngineVersion| (&one.engine, &one.version) == (name, version);
     let added = match engines.known.iter().find(is_it) {
         Some(added) => Some(added),
@@ -76,7 +76,9 @@ async fn users(
     region: &RegionName,
     engine: &EngineNameAndVersion,
 ) -> anyhow::Result<Vec<String>> {
-    let catalog = GatewayRegion::follow(layout, region)?.remote.catalog();
+    let catalog = GatewayRegionClients::follow(layout, region)?
+        .remote
+        .catalog();
     let here = layout.nodes(region);
     let is_it = |recorded: &str| {
         let program = EngineProgram::of_version(recorded).name();

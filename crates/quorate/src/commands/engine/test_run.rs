@@ -3,30 +3,30 @@
 use std::collections::BTreeMap;
 
 use anyhow::anyhow;
+use quorate_engines::guard::EngineGuardProgram;
 use quorate_engines::smoke_test::{SmokeTestEnvironment, SmokeTestError};
-use quorate_engines::supervisor::SupervisorProgram;
-use quorate_engines::{EngineRootfs, MemcachedInstall, RedisInstall, TlsPem};
+use quorate_engines::{EngineRootfs, MemcachedInstall, RedisInstall, TlsPemBundle};
 use quorate_installation::layout::DataFolder;
 use quorate_mysql::{MysqlInstall, REPLICATION_USER, try_mysql};
 use quorate_postgres::{PostgresInstall, try_postgres};
 use quorate_rds::offerings::{EngineProgram, PRELOAD_LIBRARIES};
 use quorate_region::{EngineCertificateIssuer, IssuedCertificate};
 
-use crate::engines::{HostEngines, of_redis};
+use crate::engines::{HostEngineFinder, of_redis};
 
 /// Each engine's limitations, one sentence each, keyed by a name such as `postgres:17.4`.
-pub(super) type EngineLimitations = BTreeMap<String, Vec<String>>;
+pub(super) type LimitationsByEngine = BTreeMap<String, Vec<String>>;
 
 /// Test-runs each engine in an unpacked root file system: starts a server, copies its data, and runs the copy as a replica. The
 /// caller must hold the lock on the folder of added engines.
 pub(super) async fn try_root(
     layout: &DataFolder,
-    engines: &HostEngines,
+    engines: &HostEngineFinder,
     root: &EngineRootfs,
-) -> anyhow::Result<EngineLimitations> {
+) -> anyhow::Result<LimitationsByEngine> {
     let bench = bench(layout, engines)?;
     try_caches(&bench, root).await?;
-    let mut limits = EngineLimitations::new();
+    let mut limits = LimitationsByEngine::new();
     for install in PostgresInstall::open_in(root)? {
         let name = format!("postgres:{}", install.version());
         let mut lacks = try_postgres(&bench, &install)
@@ -81,10 +81,10 @@ fn refusal(name: &str, error: &SmokeTestError) -> anyhow::Error {
     anyhow!("nothing was added, because {name} failed its trial (--no-trial skips that): {error}")
 }
 
-fn bench(layout: &DataFolder, engines: &HostEngines) -> anyhow::Result<SmokeTestEnvironment> {
+fn bench(layout: &DataFolder, engines: &HostEngineFinder) -> anyhow::Result<SmokeTestEnvironment> {
     // Any region name will do: it appears only in a temporary certificate.
     let issuer = EngineCertificateIssuer::temporary(&"us-east-1".parse()?)?;
-    let pem = |issued: IssuedCertificate| TlsPem {
+    let pem = |issued: IssuedCertificate| TlsPemBundle {
         cert: issued.chain_pem,
         key: issued.key_pem,
         ca: issued.root_pem,
@@ -92,7 +92,7 @@ fn bench(layout: &DataFolder, engines: &HostEngines) -> anyhow::Result<SmokeTest
     Ok(SmokeTestEnvironment {
         folder: layout.root().join("engine-trial"),
         account: engines.account.clone(),
-        guard: SupervisorProgram::own(),
+        guard: EngineGuardProgram::own(),
         server_tls: pem(issuer.server(vec![String::from("127.0.0.1")])?),
         follower_tls: pem(issuer.client(REPLICATION_USER)?),
         follower_subject: EngineCertificateIssuer::client_subject(REPLICATION_USER),

@@ -6,29 +6,29 @@ use anyhow::{Context, ensure};
 
 use quorate_base::NodeId;
 use quorate_control::{DIRECTORY_ID, NodeRecord, NodeSession, Txn, retry};
-use quorate_installation::host::{InvitationIssuer, host_config};
+use quorate_installation::host_setup::{InvitationIssuer, host_config};
 use quorate_installation::layout::DataFolder;
 use quorate_installation::quorum_retry::retry_until_quorum;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_setup::{load_ca, load_map, save_map};
 use quorate_recovery::{open_ca, read_key};
 use quorate_region::{
-    CachedNodeDirectory, CertificateAuthority, NodeDirectory, NodeInfo, PeerRole, ProcessIdentity,
-    RegionMap,
+    CachedNodeDirectory, CertificateAuthority, InitialRegionLayout, NodeContactInfo,
+    NodeDirectoryUpdates, ProcessIdentity, ProcessRole,
 };
 
-use crate::cli::{RegionAdminOptions, TokenHolderOption};
+use crate::cli::{RegionAdminOptions, TokenRecipientOption};
 use crate::commands::host::host_command;
 use crate::output::say;
 
 /// The data folder from which a region's tokens are issued.
-pub(super) struct AdminFolder {
+pub(super) struct RegionAdminFolder {
     layout: DataFolder,
-    pub(super) map: RegionMap,
+    pub(super) map: InitialRegionLayout,
 }
 
-impl AdminFolder {
-    pub(super) fn open(options: &RegionAdminOptions) -> anyhow::Result<AdminFolder> {
+impl RegionAdminFolder {
+    pub(super) fn open(options: &RegionAdminOptions) -> anyhow::Result<RegionAdminFolder> {
         let layout = options.data.layout()?;
         let region = layout.pick_region(options.region.clone())?;
         let map = match host_config(&layout) {
@@ -37,26 +37,27 @@ impl AdminFolder {
             }
             _ => load_map(&layout, &region)?,
         };
-        Ok(AdminFolder { layout, map })
+        Ok(RegionAdminFolder { layout, map })
     }
 
     /// Opens the data folder as `open` does, and connects to the running region. Fetches changes of nodes that other hosts have
     /// made.
     pub(super) async fn connect(
         options: &RegionAdminOptions,
-    ) -> anyhow::Result<(AdminFolder, GatewayRegion)> {
-        let mut admin = AdminFolder::open(options)?;
+    ) -> anyhow::Result<(RegionAdminFolder, GatewayRegionClients)> {
+        let mut admin = RegionAdminFolder::open(options)?;
         let region = admin.reach()?;
         if host_config(&admin.layout).is_none() {
             return Ok((admin, region));
         }
         let catalog = region.remote.catalog();
-        let directory = retry_until_quorum(|| catalog.read::<NodeDirectory>(DIRECTORY_ID)).await?;
+        let directory =
+            retry_until_quorum(|| catalog.read::<NodeDirectoryUpdates>(DIRECTORY_ID)).await?;
         let directory = directory.map(|stored| stored.record).unwrap_or_default();
         let nodes = &mut admin.map.nodes;
         nodes.retain(|node| {
             let is_refused = directory
-                .generations(&PeerRole::Node(node.id.clone()).certificate_name())
+                .generations(&ProcessRole::Node(node.id.clone()).certificate_name())
                 .accepted
                 > 0;
             let is_removed = is_refused
@@ -66,11 +67,16 @@ impl AdminFolder {
                     .is_none();
             !is_removed && !directory.nodes.contains_key(&node.id)
         });
-        nodes.extend(directory.nodes.into_iter().map(|(id, address)| NodeInfo {
-            voter: id.number() == 1,
-            id,
-            address,
-        }));
+        nodes.extend(
+            directory
+                .nodes
+                .into_iter()
+                .map(|(id, address)| NodeContactInfo {
+                    voter: id.number() == 1,
+                    id,
+                    address,
+                }),
+        );
         nodes.sort_by(|one, other| one.id.cmp(&other.id));
         Ok((admin, region))
     }
@@ -87,46 +93,46 @@ impl AdminFolder {
     }
 
     /// Refuses all tokens of a node, and of the gateway on its host.
-    pub(super) fn refuse_host(&self, directory: &mut NodeDirectory, node: &NodeId) {
-        for role in self.with_gateway(&PeerRole::Node(node.clone())) {
+    pub(super) fn refuse_host(&self, directory: &mut NodeDirectoryUpdates, node: &NodeId) {
+        for role in self.with_gateway(&ProcessRole::Node(node.clone())) {
             directory.refuse(&role, 1);
         }
     }
 
     /// The process, plus its host's gateway if it is a node that runs under `quorate host`.
-    pub(super) fn with_gateway(&self, role: &PeerRole) -> Vec<PeerRole> {
+    pub(super) fn with_gateway(&self, role: &ProcessRole) -> Vec<ProcessRole> {
         match role {
-            PeerRole::Node(node) if host_config(&self.layout).is_some() => {
-                vec![role.clone(), PeerRole::gateway_of(node)]
+            ProcessRole::Node(node) if host_config(&self.layout).is_some() => {
+                vec![role.clone(), ProcessRole::gateway_of(node)]
             }
             _ => vec![role.clone()],
         }
     }
 
     /// Assigns a node to a new host: records its address, revokes its earlier join tokens, and writes a new one.
-    pub(super) async fn place(&self, node: &NodeInfo, out: &Path) -> anyhow::Result<()> {
+    pub(super) async fn place(&self, node: &NodeContactInfo, out: &Path) -> anyhow::Result<()> {
         let ca = self.ca().await?;
         let region = self.reach()?;
-        let place = |directory: &mut NodeDirectory| {
+        let place = |directory: &mut NodeDirectoryUpdates| {
             directory.nodes.insert(node.id.clone(), node.address);
             self.refuse_host(directory, &node.id);
             directory.clone()
         };
         let directory = self.change(&region, place).await?;
         self.save()?;
-        self.write_token(&ca, &directory, PeerRole::Node(node.id.clone()), out)
+        self.write_token(&ca, &directory, ProcessRole::Node(node.id.clone()), out)
     }
 
     /// Writes a process's newest token. In a folder of `quorate host`, a node's token covers its gateway too.
     pub(super) fn write_token(
         &self,
         ca: &CertificateAuthority,
-        directory: &NodeDirectory,
-        role: PeerRole,
+        directory: &NodeDirectoryUpdates,
+        role: ProcessRole,
         out: &Path,
     ) -> anyhow::Result<()> {
         let node = match &role {
-            PeerRole::Node(id) => self.map.node(id),
+            ProcessRole::Node(id) => self.map.node(id),
             _ => None,
         };
         let Some((node, config)) = node.zip(host_config(&self.layout)) else {
@@ -153,37 +159,37 @@ impl AdminFolder {
     }
 
     /// The node, gateway or linked region that the options name. A node must belong to this region.
-    pub(super) fn role(&self, of: TokenHolderOption) -> anyhow::Result<PeerRole> {
+    pub(super) fn role(&self, of: TokenRecipientOption) -> anyhow::Result<ProcessRole> {
         if let Some(node) = of.node {
             self.map
                 .node(&node)
                 .with_context(|| format!("{} was laid out without {node}", self.map.region))?;
-            return Ok(PeerRole::Node(node));
+            return Ok(ProcessRole::Node(node));
         }
         if let Some(region) = of.neighbour {
-            return Ok(PeerRole::Neighbour(region));
+            return Ok(ProcessRole::Neighbour(region));
         }
         let name = of.gateway.unwrap_or_else(|| String::from("gateway"));
-        Ok(PeerRole::Gateway(name))
+        Ok(ProcessRole::Gateway(name))
     }
 
     /// This folder's cached copy of the region's directory of node addresses and token revocations.
-    pub(super) fn directory(&self) -> anyhow::Result<NodeDirectory> {
+    pub(super) fn directory(&self) -> anyhow::Result<NodeDirectoryUpdates> {
         let known = CachedNodeDirectory::default();
         known.keep_in(self.layout.region(&self.map.region).join("directory"))?;
         Ok(known.current())
     }
 
     /// Creates clients for the running region's catalog and nodes.
-    pub(super) fn reach(&self) -> anyhow::Result<GatewayRegion> {
+    pub(super) fn reach(&self) -> anyhow::Result<GatewayRegionClients> {
         let name = &self.map.region;
         if host_config(&self.layout).is_none() || !self.layout.ca(name).exists() {
-            return GatewayRegion::follow(&self.layout, name);
+            return GatewayRegionClients::follow(&self.layout, name);
         }
         // Use a separate identity: this folder may be a backup of the first host's, whose gateway token is revoked when that host
         // is replaced.
         let own = ProcessIdentity::for_gateway(&load_ca(&self.layout, name)?, &self.map, "office")?;
-        GatewayRegion::follow_as(own, &self.layout.region(name))
+        GatewayRegionClients::follow_as(own, &self.layout.region(name))
     }
 
     /// Updates the directory of nodes and token revocations in the catalog, then this folder's cached copy. Returns the result of
@@ -192,13 +198,13 @@ impl AdminFolder {
     /// A change whose reply was lost is retried, so `change` must be idempotent.
     pub(super) async fn change<T>(
         &self,
-        region: &GatewayRegion,
-        change: impl Fn(&mut NodeDirectory) -> T,
+        region: &GatewayRegionClients,
+        change: impl Fn(&mut NodeDirectoryUpdates) -> T,
     ) -> anyhow::Result<T> {
         let catalog = region.remote.catalog();
         let made = retry(|| {
             retry_until_quorum(async || {
-                let stored = catalog.read::<NodeDirectory>(DIRECTORY_ID).await?;
+                let stored = catalog.read::<NodeDirectoryUpdates>(DIRECTORY_ID).await?;
                 let mut directory = stored
                     .as_ref()
                     .map(|s| s.record.clone())
@@ -225,16 +231,16 @@ impl AdminFolder {
 }
 
 /// The nodes' sessions with the catalog's leader, which show whether each node is alive.
-pub(super) struct NodeLiveness(Vec<NodeSession>);
+pub(super) struct NodeSessionList(Vec<NodeSession>);
 
-impl NodeLiveness {
+impl NodeSessionList {
     /// Fetches the nodes' sessions from the catalog's leader. Success implies that the catalog has a quorum.
-    pub(super) async fn from(region: &GatewayRegion) -> anyhow::Result<NodeLiveness> {
+    pub(super) async fn from(region: &GatewayRegionClients) -> anyhow::Result<NodeSessionList> {
         let sessions = region.remote.sessions().await;
         let sessions = sessions.context(
             "a majority of the catalog's voters must be running to change the region's hosts",
         )?;
-        Ok(NodeLiveness(sessions.sessions))
+        Ok(NodeSessionList(sessions.sessions))
     }
 
     pub(super) fn session(&self, node: &NodeId) -> Option<&NodeSession> {
@@ -244,7 +250,11 @@ impl NodeLiveness {
     }
 
     /// Fails while a voter other than `node` is down: its copy of the catalog may be the only other complete one.
-    pub(super) fn ensure_other_voters(&self, map: &RegionMap, node: &NodeId) -> anyhow::Result<()> {
+    pub(super) fn ensure_other_voters(
+        &self,
+        map: &InitialRegionLayout,
+        node: &NodeId,
+    ) -> anyhow::Result<()> {
         for voter in map.voters().filter(|voter| voter.id != *node) {
             ensure!(
                 self.session(&voter.id).is_some(),

@@ -6,13 +6,13 @@ use anyhow::{Context, ensure};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{DrainingNode, NodeRecord, Txn};
-use quorate_dynamodb::model::NodeDataFolder;
+use quorate_dynamodb::model::NodeDataFolderRecord;
 use quorate_installation::quorum_retry::retry_until_quorum;
-use quorate_installation::region_clients::GatewayRegion;
-use quorate_region::PeerRole;
+use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_region::ProcessRole;
 
 use crate::cli::RegionAdminOptions;
-use crate::commands::region::admin::{AdminFolder, NodeLiveness};
+use crate::commands::region::admin::{NodeSessionList, RegionAdminFolder};
 use crate::commands::region::remaining_resources::left_on;
 use crate::output::say;
 
@@ -24,7 +24,7 @@ pub(super) async fn cancel_drain(
     options: &RegionAdminOptions,
     node: &NodeId,
 ) -> anyhow::Result<()> {
-    let region = AdminFolder::open(options)?.reach()?;
+    let region = RegionAdminFolder::open(options)?.reach()?;
     let catalog = region.remote.catalog();
     let txn = Txn::new().discard::<DrainingNode>(node.as_str());
     retry_until_quorum(|| catalog.commit(txn.clone())).await?;
@@ -37,11 +37,15 @@ pub(super) async fn cancel_drain(
 /// Drains a node: moves its database and cache members, volume segments and table partitions to other nodes. Returns when none is
 /// left.
 pub(super) async fn drain(options: &RegionAdminOptions, node: &NodeId) -> anyhow::Result<()> {
-    let (admin, region) = AdminFolder::connect(options).await?;
+    let (admin, region) = RegionAdminFolder::connect(options).await?;
     empty(&admin, &region, node).await
 }
 
-async fn empty(admin: &AdminFolder, region: &GatewayRegion, node: &NodeId) -> anyhow::Result<()> {
+async fn empty(
+    admin: &RegionAdminFolder,
+    region: &GatewayRegionClients,
+    node: &NodeId,
+) -> anyhow::Result<()> {
     let name = &admin.map.region;
     admin
         .map
@@ -51,7 +55,7 @@ async fn empty(admin: &AdminFolder, region: &GatewayRegion, node: &NodeId) -> an
     let leaving = retry_until_quorum(|| catalog.list::<DrainingNode>()).await?;
     let leaves = |other: &NodeId| leaving.iter().any(|l| l.id == other.as_str());
     if !leaves(node) {
-        let heard = NodeLiveness::from(region).await?;
+        let heard = NodeSessionList::from(region).await?;
         let mut others = admin.map.nodes.iter().filter(|other| other.id != *node);
         ensure!(
             others.any(|other| {
@@ -70,7 +74,7 @@ async fn empty(admin: &AdminFolder, region: &GatewayRegion, node: &NodeId) -> an
     ));
     let mut reported = Vec::new();
     loop {
-        let heard = NodeLiveness::from(region).await;
+        let heard = NodeSessionList::from(region).await;
         let is_down = heard.is_ok_and(|heard| heard.session(node).is_none());
         let left = retry_until_quorum(|| left_on(&catalog, node, is_down)).await?;
         if left.is_empty() {
@@ -87,7 +91,7 @@ async fn empty(admin: &AdminFolder, region: &GatewayRegion, node: &NodeId) -> an
 
 /// Takes a node out of the region once it holds nothing.
 pub(super) async fn remove(options: &RegionAdminOptions, node: &NodeId) -> anyhow::Result<()> {
-    let (mut admin, region) = AdminFolder::connect(options).await?;
+    let (mut admin, region) = RegionAdminFolder::connect(options).await?;
     let Some(known) = admin.map.node(node) else {
         // An earlier attempt already removed the node.
         say(&format!("{node} is not in the region."));
@@ -98,12 +102,12 @@ pub(super) async fn remove(options: &RegionAdminOptions, node: &NodeId) -> anyho
         "{node} votes in the catalog. `quorate region replace` gives its place to another host"
     );
     ensure!(
-        region.identity.role != PeerRole::gateway_of(node),
+        region.identity.role != ProcessRole::gateway_of(node),
         "{node} would refuse itself: run this command on another host"
     );
     empty(&admin, &region, node).await?;
 
-    let refuse = |directory: &mut quorate_region::NodeDirectory| {
+    let refuse = |directory: &mut quorate_region::NodeDirectoryUpdates| {
         admin.refuse_host(directory, node);
         directory.nodes.remove(node);
     };
@@ -113,7 +117,7 @@ pub(super) async fn remove(options: &RegionAdminOptions, node: &NodeId) -> anyho
         .discard::<NodeRecord>(id)
         .discard::<quorate_rds::model::HostEngineList>(id)
         .discard::<quorate_elasticache::model::HostEngineList>(id)
-        .discard::<NodeDataFolder>(id)
+        .discard::<NodeDataFolderRecord>(id)
         .discard::<quorate_control::RollbackCounter>(id)
         .discard::<DrainingNode>(id);
     let catalog = region.remote.catalog();

@@ -8,12 +8,12 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 
 use quorate_base::NodeId;
-use quorate_dynamodb::model::{DataFolderId, NodeDataFolder};
+use quorate_dynamodb::model::{DataFolderId, NodeDataFolderRecord};
 use quorate_installation::region_setup::parse_node;
-use quorate_region::{NodeDirectory, PeerRole};
+use quorate_region::{NodeDirectoryUpdates, ProcessRole};
 
-use crate::cli::{RegionAdminOptions, TokenHolderOption};
-use crate::commands::region::admin::{AdminFolder, NodeLiveness};
+use crate::cli::{RegionAdminOptions, TokenRecipientOption};
+use crate::commands::region::admin::{NodeSessionList, RegionAdminFolder};
 use crate::node::GENERATION_KEY;
 use crate::output::say;
 
@@ -23,7 +23,7 @@ pub(super) async fn add(
     node: &str,
     out: &Path,
 ) -> anyhow::Result<()> {
-    let (mut admin, region) = AdminFolder::connect(options).await?;
+    let (mut admin, region) = RegionAdminFolder::connect(options).await?;
     let info = parse_node(&admin.map.region, node)?;
     ensure!(
         admin.map.zones().contains(&info.id.zone()),
@@ -31,7 +31,7 @@ pub(super) async fn add(
         info.id
     );
 
-    let heard = NodeLiveness::from(&region).await?;
+    let heard = NodeSessionList::from(&region).await?;
     ensure!(
         heard.session(&info.id).is_none(),
         "{} already exists and is running",
@@ -57,9 +57,9 @@ pub(super) async fn replace(
     address: Option<SocketAddr>,
     out: &Path,
 ) -> anyhow::Result<()> {
-    let (mut admin, region) = AdminFolder::connect(options).await?;
+    let (mut admin, region) = RegionAdminFolder::connect(options).await?;
 
-    let heard = NodeLiveness::from(&region).await?;
+    let heard = NodeSessionList::from(&region).await?;
     ensure!(
         heard.session(node).is_none(),
         "{node} is alive. Stop it before you replace its host. To keep the host and get a new token, use `quorate region renew`"
@@ -72,7 +72,7 @@ pub(super) async fn replace(
     let home = region
         .remote
         .catalog()
-        .read::<NodeDataFolder>(node.as_str())
+        .read::<NodeDataFolderRecord>(node.as_str())
         .await?;
     if known.voter && home.is_none_or(|home| home.record.home != DataFolderId::LOST) {
         heard.ensure_other_voters(&map, node)?;
@@ -90,13 +90,13 @@ pub(super) async fn replace(
 /// Issues a new token; older ones stay valid until they are revoked.
 pub(super) async fn renew(
     options: &RegionAdminOptions,
-    of: TokenHolderOption,
+    of: TokenRecipientOption,
     out: &Path,
 ) -> anyhow::Result<()> {
-    let (admin, region) = AdminFolder::connect(options).await?;
+    let (admin, region) = RegionAdminFolder::connect(options).await?;
     let role = admin.role(of)?;
 
-    let issue = |directory: &mut NodeDirectory| {
+    let issue = |directory: &mut NodeDirectoryUpdates| {
         for role in admin.with_gateway(&role) {
             directory
                 .processes
@@ -107,7 +107,7 @@ pub(super) async fn renew(
         directory.clone()
     };
     let next = match role {
-        PeerRole::Neighbour(_) => "Run `quorate region link` with this token in that region",
+        ProcessRole::Neighbour(_) => "Run `quorate region link` with this token in that region",
         _ => "Restart the process with --join and this token",
     };
     let ca = admin.ca().await?;
@@ -122,14 +122,14 @@ pub(super) async fn renew(
 /// Refuses all tokens of a process but the newest.
 pub(super) async fn revoke(
     options: &RegionAdminOptions,
-    of: TokenHolderOption,
+    of: TokenRecipientOption,
 ) -> anyhow::Result<()> {
-    let (admin, region) = AdminFolder::connect(options).await?;
+    let (admin, region) = RegionAdminFolder::connect(options).await?;
     let role = admin.role(of)?;
 
     let newest = region.remote.catalog();
     let newest = newest
-        .read::<NodeDirectory>(quorate_control::DIRECTORY_ID)
+        .read::<NodeDirectoryUpdates>(quorate_control::DIRECTORY_ID)
         .await?;
     let name = role.certificate_name();
     let newest = newest.map_or(0, |stored| stored.record.generations(&name).issued);
@@ -137,8 +137,8 @@ pub(super) async fn revoke(
         newest > 0,
         "there is only one token: make another one with `quorate region renew` first"
     );
-    if let PeerRole::Node(node) = &role
-        && let Some(session) = NodeLiveness::from(&region).await?.session(node)
+    if let ProcessRole::Node(node) = &role
+        && let Some(session) = NodeSessionList::from(&region).await?.session(node)
     {
         let runs_with = session.observed.get(GENERATION_KEY);
         ensure!(
@@ -146,7 +146,7 @@ pub(super) async fn revoke(
             "{node} runs with an older token and would be cut off: restart it with --join and the newest token first"
         );
     }
-    let refuse = |directory: &mut NodeDirectory| {
+    let refuse = |directory: &mut NodeDirectoryUpdates| {
         for role in admin.with_gateway(&role) {
             let generations = directory
                 .processes

@@ -8,7 +8,7 @@ mod recovery;
 mod remaining_resources;
 mod setup;
 
-use quorate_installation::host::load_config;
+use quorate_installation::host_setup::load_config;
 
 use crate::cli::{RegionArgs, RegionCommand};
 

@@ -3,27 +3,27 @@
 use anyhow::ensure;
 
 use quorate_base::{NodeId, ZoneName};
-use quorate_installation::config::Config;
+use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_rds::model::reported_name;
-use quorate_recovery::{ResourceRecovery, SurvivingZoneRecovery, adopt, protect};
+use quorate_recovery::{ExpectedResourceRecovery, SurvivingZonePlan, adopt, protect};
 
 use crate::cli::RegionAdminOptions;
-use crate::commands::region::admin::AdminFolder;
+use crate::commands::region::admin::RegionAdminFolder;
 use crate::output::{print_table, say};
 
 /// Warns of possible data loss, asks for confirmation, and reduces the region to its surviving zone.
 pub(super) async fn survive(
     layout: &DataFolder,
-    config: &Config,
+    config: &InstallationConfig,
     zone: &ZoneName,
     is_confirmed: bool,
 ) -> anyhow::Result<()> {
     let _lock = layout.take_lock()?;
-    let plan = SurvivingZoneRecovery::plan(layout, RootKeys::of(config)?, zone).await?;
-    let row = |ResourceRecovery { kind, fate }: &ResourceRecovery| {
+    let plan = SurvivingZonePlan::plan(layout, RootKeys::of(config)?, zone).await?;
+    let row = |ExpectedResourceRecovery { kind, fate }: &ExpectedResourceRecovery| {
         let as_of = fate
             .as_of
             .map(|at| format!(", as of {at}"))
@@ -76,7 +76,7 @@ pub(super) async fn survive(
 
 pub(super) async fn archive_key(options: &RegionAdminOptions) -> anyhow::Result<()> {
     let layout = options.data.layout()?;
-    let region = AdminFolder::open(options)?.reach()?;
+    let region = RegionAdminFolder::open(options)?.reach()?;
     protect(&layout, &region).await?;
     say(&format!(
         "{} is the key of {}. Keep a copy elsewhere: `quorate restore` needs it.",
@@ -95,7 +95,7 @@ pub(super) async fn adopt_archive(options: &RegionAdminOptions) -> anyhow::Resul
         .skip(1)
         .filter(|_| options.region.is_none());
     for name in std::iter::once(first).chain(others) {
-        let region = GatewayRegion::follow(&layout, &name)?;
+        let region = GatewayRegionClients::follow(&layout, &name)?;
         adopt(&region.remote.catalog()).await?;
         say(&format!(
             "{name} removes its earlier backups as they expire."

@@ -5,7 +5,7 @@ use quorate_control::{Catalog, CatalogError};
 use quorate_dynamodb::model::PartitionRecord;
 use quorate_elasticache::model::{Cache, CacheKind, Shard};
 use quorate_rds::clusters::model::{Cluster, ProtectionGroup, VolumeRecord};
-use quorate_rds::model::{DesiredState, Instance, cluster_named};
+use quorate_rds::model::{DesiredInstanceState, Instance, cluster_named};
 
 /// A short description of each resource that remains on the node, with what it waits for if that takes the operator.
 pub(super) async fn left_on(
@@ -18,7 +18,9 @@ pub(super) async fn left_on(
         let instance = &stored.record;
         if instance.topology.members.contains_key(node) {
             let why = match instance.desired {
-                DesiredState::Stopped => ", which is stopped: start it, so that it can move",
+                DesiredInstanceState::Stopped => {
+                    ", which is stopped: start it, so that it can move"
+                }
                 _ if is_down && instance.topology.members.len() == 1 => {
                     ", whose only copy is on this node, which is down: start the node, or restore the instance to a point in time \
                      and delete it"

@@ -7,10 +7,10 @@ use anyhow::ensure;
 use quorate_base::RegionName;
 use quorate_installation::layout::DataFolder;
 use quorate_installation::region_setup::{create_region, make_open_folder, parse_node};
-use quorate_region::{ProcessIdentity, RegionMap};
+use quorate_region::{InitialRegionLayout, ProcessIdentity};
 
-use crate::cli::{RegionAdminOptions, TokenHolderOption};
-use crate::commands::region::admin::{AdminFolder, write_token_file};
+use crate::cli::{RegionAdminOptions, TokenRecipientOption};
+use crate::commands::region::admin::{RegionAdminFolder, write_token_file};
 use crate::output::say;
 
 /// Creates a region's certificate authority and its list of nodes.
@@ -28,7 +28,7 @@ pub(super) fn create(
         .iter()
         .map(|n| parse_node(&region, n))
         .collect::<Result<_, _>>()?;
-    let map = RegionMap {
+    let map = InitialRegionLayout {
         region: region.clone(),
         nodes,
     };
@@ -44,10 +44,10 @@ pub(super) fn create(
 /// Writes a join token of the process's current generation.
 pub(super) async fn token(
     options: &RegionAdminOptions,
-    of: TokenHolderOption,
+    of: TokenRecipientOption,
     out: &Path,
 ) -> anyhow::Result<()> {
-    let admin = AdminFolder::open(options)?;
+    let admin = RegionAdminFolder::open(options)?;
     let role = admin.role(of)?;
     let generation = admin.directory()?.generations(&role.certificate_name());
     let identity = ProcessIdentity::issue(&admin.ca().await?, &admin.map, role, generation.issued)?;

@@ -10,9 +10,9 @@ use tokio::time::Instant;
 use quorate_engines::EngineError;
 use quorate_postgres::log_to_replay;
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::engine::{PhysicalReplicationServer, ServerHandle};
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::engine::{PhysicalReplicationServer, ServerProcessHandle};
+use crate::agent::member_state::LocalMemberState;
 use crate::agent::reader::address_of_writer;
 use crate::decide::checkpoint::{WalReplayBacklog, has_successor, is_checkpoint_due};
 
@@ -41,11 +41,11 @@ impl CheckpointTask {
     }
 }
 
-impl LocalMember {
+impl LocalMemberState {
     pub(super) fn keep_checkpoints(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) {
         // A promoted reader gets no checkpoints until its locally written pages have all reached the volume. Before that, the end
         // of a checkpoint would block all writes.
@@ -70,7 +70,7 @@ impl LocalMember {
 
     /// Whether a reader should delay its start until the writer has checkpointed, so that it has less log to replay. The writer
     /// checkpoints because that reader is not running.
-    pub(super) async fn awaits_checkpoint(&mut self, assignment: &MemberAssignment) -> bool {
+    pub(super) async fn awaits_checkpoint(&mut self, assignment: &MemberCatalogSnapshot) -> bool {
         let since = self
             .awaits_checkpoint_since
             .take()

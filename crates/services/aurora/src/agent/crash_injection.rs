@@ -4,14 +4,14 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::agent::member_state::LocalMember;
+use crate::agent::member_state::LocalMemberState;
 
 /// The file in which the engine leaves a user's crash injection request: `dispatcher` or `node`.
 const ORDER: &str = "quorate.crash";
 /// The timeout for durably removing a crash injection request from the volume. Otherwise the next writer would find it again.
 const TAKE_WITHIN: Duration = Duration::from_secs(5);
 
-impl LocalMember {
+impl LocalMemberState {
     /// Executes a pending crash injection request. Returns whether there was one.
     pub(super) async fn crash_on_order(&mut self) -> bool {
         let data = self.mountpoint(self.slot);

@@ -3,16 +3,16 @@
 use quorate_rds::clusters::model::WriterDemotion;
 use quorate_rds_agent::ReconcileError;
 
-use super::assignment::MemberAssignment;
-use super::engine::{EngineRole, ServerHandle};
-use super::member_state::LocalMember;
+use super::catalog_snapshot::MemberCatalogSnapshot;
+use super::engine::{EngineRole, ServerProcessHandle};
+use super::member_state::LocalMemberState;
 
-impl LocalMember {
+impl LocalMemberState {
     /// Queries the other regions if this region may have missed a global cluster's failover while it was down. Returns true if it
     /// queried: the records may then have changed.
     pub(super) async fn asks_other_regions(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<bool, ReconcileError> {
         let cluster = assignment.cluster();
         let Some(own) = cluster
@@ -34,8 +34,8 @@ impl LocalMember {
     /// Demotes the engine if that is due, and records where its log ends. True if it did either.
     pub(super) async fn keep_demotion(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<bool, ReconcileError> {
         if assignment.cluster().followed().is_some() && self.takes_writes() {
             let is_demoted = server.cluster.demote().await.unwrap_or_else(|error| {

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use quorate_archive::Archive;
 use quorate_base::Epoch;
-use quorate_rds_agent::AgentHost;
+use quorate_rds_agent::NodeAgentContext;
 use quorate_region::transport::RpcClient;
 use quorate_volume::protocol::VolumeId;
 use quorate_volume::{SegmentHost, VolumeLayout};
@@ -42,10 +42,10 @@ pub struct AuroraAgentConfig {
 }
 
 /// The dependencies that all Aurora instances on a node share.
-pub struct AuroraAgentHost {
+pub struct AuroraAgentContext {
     pub(super) config: AuroraAgentConfig,
     /// The DB instance agent's dependencies, which Aurora shares: engines, OS account, certificates, catalog and lease.
-    pub(super) base: Arc<AgentHost>,
+    pub(super) base: Arc<NodeAgentContext>,
     pub(super) segments: Arc<SegmentHost>,
     pub(super) caller: Arc<RpcClient>,
     /// The backup archive that holds snapshots; none if this node has no usable archive.
@@ -68,17 +68,17 @@ pub(super) struct MountHandle {
     pub(super) sent_layout: Arc<Mutex<Option<VolumeLayout>>>,
 }
 
-impl AuroraAgentHost {
+impl AuroraAgentContext {
     /// Creates the agent's shared state.
     #[must_use]
     pub fn new(
         config: AuroraAgentConfig,
-        base: Arc<AgentHost>,
+        base: Arc<NodeAgentContext>,
         segments: Arc<SegmentHost>,
         caller: Arc<RpcClient>,
         archive: Option<Archive>,
-    ) -> AuroraAgentHost {
-        AuroraAgentHost {
+    ) -> AuroraAgentContext {
+        AuroraAgentContext {
             config,
             base,
             segments,

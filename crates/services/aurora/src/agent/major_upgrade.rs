@@ -8,29 +8,31 @@
 
 use quorate_backup::end_chain;
 use quorate_base::UnixMillis;
-use quorate_control::{ReconcileOutcome, retry};
+use quorate_control::{MemberReconcileOutcome, retry};
 use quorate_engines::{EngineError, MemberPaths};
-use quorate_rds::clusters::model::{AuroraEngineState, Cluster, ClusterBackup, ClusterUpgrade};
+use quorate_rds::clusters::model::{
+    AuroraEngineState, Cluster, ClusterContinuousBackup, ClusterMajorUpgrade,
+};
 use quorate_rds::clusters::transitions;
-use quorate_rds::clusters::transitions::MemberAtEpoch;
+use quorate_rds::clusters::transitions::ClusterChangeAuthor;
 use quorate_rds::events::cluster_event;
-use quorate_rds::model::{EventCategory, UpgradeStage};
+use quorate_rds::model::{EventCategory, MajorUpgradeStage};
 use quorate_rds_agent::{
-    AnalyzeTask, MajorUpgradeTask, ReconcileError, UpgradePhase, prepare_folder,
+    AnalyzeTask, LocalUpgradePhase, MajorUpgradeTask, ReconcileError, prepare_folder,
 };
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::engine::{EngineShutdownMode, ServerHandle};
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::engine::{EngineShutdownMode, ServerProcessHandle};
+use crate::agent::member_state::LocalMemberState;
 use crate::agent::upgraded_copy;
 
-impl LocalMember {
+impl LocalMemberState {
     /// Runs one supervision round of an upgrade while the old version serves. Returns true if the server was stopped for the
     /// upgrade.
     pub(super) async fn keep_upgrade(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<bool, ReconcileError> {
         let Some(wanted) = &assignment.cluster().upgrades.present else {
             // The abandoned upgrade's files are removed before the engine's next start.
@@ -46,7 +48,7 @@ impl LocalMember {
             return Ok(false);
         };
         match upgrading.poll().await {
-            Ok(UpgradePhase::Checking) => return Ok(false),
+            Ok(LocalUpgradePhase::Checking) => return Ok(false),
             Ok(_) => {}
             Err(e) => {
                 self.give_up_upgrade(assignment, &e.reason()).await?;
@@ -54,7 +56,7 @@ impl LocalMember {
             }
         }
         match wanted.major.stage {
-            UpgradeStage::Checking => {
+            MajorUpgradeStage::Checking => {
                 let message =
                     "The pre-check finished for the database cluster engine version upgrade.";
                 let event = Some((message, EventCategory::Maintenance));
@@ -62,18 +64,18 @@ impl LocalMember {
                     .change_with_event(&self.host, event, |cluster, at| {
                         let mut record = written_by(cluster, at)?;
                         let major = &mut record.upgrades.present.as_mut()?.major;
-                        let is_news = major.stage == UpgradeStage::Checking;
-                        major.stage = UpgradeStage::Checked;
+                        let is_news = major.stage == MajorUpgradeStage::Checking;
+                        major.stage = MajorUpgradeStage::Checked;
                         is_news.then_some(record)
                     })
                     .await?;
                 Ok(false)
             }
-            UpgradeStage::Changing => {
+            MajorUpgradeStage::Changing => {
                 self.begin_offline_upgrade(assignment).await?;
                 Ok(true)
             }
-            UpgradeStage::Checked | UpgradeStage::Saving(_) => Ok(false),
+            MajorUpgradeStage::Checked | MajorUpgradeStage::Saving(_) => Ok(false),
         }
     }
 
@@ -81,9 +83,9 @@ impl LocalMember {
     /// against it.
     async fn begin_check(
         &mut self,
-        assignment: &MemberAssignment,
-        wanted: &ClusterUpgrade,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        wanted: &ClusterMajorUpgrade,
+        server: &ServerProcessHandle,
     ) -> Result<(), ReconcileError> {
         tracing::info!(member = %assignment.name(), to = wanted.major.to, "an upgrade of the cluster is checked");
         self.settle(None).await?;
@@ -104,7 +106,7 @@ impl LocalMember {
     /// Stops the server, and starts upgrading its data. Readers keep serving their current data.
     async fn begin_offline_upgrade(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         if let Some(upgrading) = &self.upgrading {
             upgrading.before_stop().await?;
@@ -127,31 +129,34 @@ impl LocalMember {
     /// Runs one reconcile pass of a cluster's major version upgrade, in the phase where the writer's server is stopped.
     pub(super) async fn go_on_upgrading(
         &mut self,
-        assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let why = String::from("upgrading the data to another major version");
         self.report_state(assignment, AuroraEngineState::Starting, Some(why));
         let wanted = assignment.cluster().upgrades.present.as_ref();
         let Some(upgrading) = self.upgrading.as_mut().filter(|_| wanted.is_some()) else {
             self.upgrading = None;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         };
         match upgrading.poll().await {
-            Ok(UpgradePhase::Whole) => {}
-            Ok(_) => return Ok(ReconcileOutcome::Waiting),
+            Ok(LocalUpgradePhase::Whole) => {}
+            Ok(_) => return Ok(MemberReconcileOutcome::Waiting),
             Err(e) => {
                 self.give_up_upgrade(assignment, &e.reason()).await?;
-                return Ok(ReconcileOutcome::Done);
+                return Ok(MemberReconcileOutcome::Done);
             }
         }
         upgraded_copy::mark(&self.paths.data(), assignment.epoch().next())
             .map_err(EngineError::io("mark the upgraded copy"))?;
         self.declare_upgraded(assignment).await?;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
     /// Commits the major upgrade in the catalog. Log cannot be replayed across versions, so the current chain of archived log ends.
-    async fn declare_upgraded(&self, assignment: &MemberAssignment) -> Result<(), ReconcileError> {
+    async fn declare_upgraded(
+        &self,
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<(), ReconcileError> {
         let base = &self.host.base;
         let resource_id = &assignment.cluster().resource_id;
         let declared = retry(|| async {
@@ -160,7 +165,7 @@ impl LocalMember {
             let Some(read) = clusters.find(|c| c.record.resource_id == *resource_id) else {
                 return Ok(());
             };
-            let at = MemberAtEpoch {
+            let at = ClusterChangeAuthor {
                 member: assignment.name(),
                 node: &base.config.node,
                 epoch: assignment.epoch(),
@@ -170,7 +175,10 @@ impl LocalMember {
                 return Ok(());
             };
             let mut txn = transitions::change(&read, &record);
-            let backup = base.catalog.read::<ClusterBackup>(resource_id).await?;
+            let backup = base
+                .catalog
+                .read::<ClusterContinuousBackup>(resource_id)
+                .await?;
             if let Some(backup) = backup {
                 let mut ended = backup.record.clone();
                 if end_chain(
@@ -193,7 +201,7 @@ impl LocalMember {
     /// leftovers of uncommitted upgrades.
     pub(super) async fn settle_upgrade(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         if self.settle(assignment.cluster().upgrades.last).await? {
             tracing::info!(member = %assignment.name(), "the upgraded copy has replaced the cluster's data");
@@ -213,7 +221,7 @@ impl LocalMember {
     /// Abandons the upgrade: the earlier version keeps running, and an event gives the reason.
     async fn give_up_upgrade(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         why: &str,
     ) -> Result<(), ReconcileError> {
         let wanted = assignment.cluster().upgrades.present.as_ref();
@@ -238,8 +246,8 @@ impl LocalMember {
     /// Rebuilds optimizer statistics while clients work, and starts over if interrupted.
     pub(super) async fn keep_statistics(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<(), ReconcileError> {
         if !assignment.cluster().upgrades.unfinished {
             return Ok(());
@@ -267,7 +275,7 @@ impl LocalMember {
 
 /// Returns a copy of the cluster's record to modify, if the instance in `at` is still its writer at that epoch. A node that was
 /// paused must not interfere with a later writer.
-fn written_by(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
+fn written_by(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
     let writes = cluster.is_writer(at.member) && cluster.epoch == at.epoch;
     writes.then(|| cluster.clone())
 }

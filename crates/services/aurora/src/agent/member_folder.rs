@@ -7,12 +7,15 @@ use quorate_rds::events::cluster_event;
 use quorate_rds::model::EventCategory;
 use quorate_rds_agent::{ReconcileError, prepare_folder};
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::member_state::LocalMemberState;
 use crate::agent::opened_epoch;
 
-impl LocalMember {
-    pub(super) fn prepare_folder(&self, assignment: &MemberAssignment) -> Result<(), EngineError> {
+impl LocalMemberState {
+    pub(super) fn prepare_folder(
+        &self,
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<(), EngineError> {
         self.encrypted_folder.make()?;
         prepare_folder(
             &self.host.base,
@@ -24,7 +27,7 @@ impl LocalMember {
     /// Reconciles the encryption and the TLS certificates of the Aurora member's local folder with the catalog.
     pub(super) async fn keep_folder(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         if self.encrypted_folder.unlock().await? {
             self.gave_up = opened_epoch::read(self.paths.root())?;

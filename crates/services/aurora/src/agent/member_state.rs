@@ -10,19 +10,19 @@ use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluste
 use quorate_rds::clusters::transitions;
 use quorate_rds::cross_region::CrossRegionRelay;
 use quorate_rds::withheld_parameters::WithheldParameters;
-use quorate_rds_agent::{AnalyzeTask, MajorUpgradeTask, MemberCertificates, TempFileQuota};
+use quorate_rds_agent::{AnalyzeTask, MajorUpgradeTask, MemberCertificates, TempFileQuotaEnforcer};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::dependencies::AuroraAgentHost;
-use crate::agent::engine::{EngineRole, EngineShutdownMode, RunningEngine, ServerHandle};
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::dependencies::AuroraAgentContext;
+use crate::agent::engine::{EngineRole, EngineShutdownMode, RunningEngine, ServerProcessHandle};
 use crate::agent::mount_process::{MountProcess, MountState};
 use crate::agent::mount_slot::MountSlot;
 use crate::agent::opened_epoch;
-use crate::agent::reader_replacement::ReaderReplacement;
+use crate::agent::reader_replacement::ReaderReplacementState;
 use crate::agent::serverless::ServerlessLoadMeter;
-use crate::agent::view_refresh::ReaderViewRefresh;
+use crate::agent::view_refresh::ViewRefreshState;
 use crate::agent::volume_stall::VolumeStallDetector;
 use crate::decide::member::{MemberStepInputs, ObservedEngineState, ObservedMountState};
 
@@ -37,12 +37,12 @@ pub(super) struct VolumeMount {
     /// The epoch at which this mount opened the volume for writing; none for a reader's mount.
     pub(super) at: Option<Epoch>,
     /// The state of a reader's periodic switches to newer snapshots (views) of the volume. None unless its mount supports them.
-    pub(super) moving: Option<ReaderViewRefresh>,
+    pub(super) moving: Option<ViewRefreshState>,
 }
 
 /// One DB instance of an Aurora cluster on this node, with the state that its reconcile loop keeps between polls.
-pub(super) struct LocalMember {
-    pub(super) host: Arc<AuroraAgentHost>,
+pub(super) struct LocalMemberState {
+    pub(super) host: Arc<AuroraAgentContext>,
     pub(super) resource_id: String,
     pub(super) paths: MemberPaths,
     pub(super) encrypted_folder: EncryptedFolder,
@@ -51,7 +51,7 @@ pub(super) struct LocalMember {
     pub(super) engine: Option<RunningEngine>,
     /// Which of the member's two mount locations holds the serving engine. The other is for a reader's replacement engine.
     pub(super) slot: MountSlot,
-    pub(super) succession: ReaderReplacement,
+    pub(super) succession: ReaderReplacementState,
     /// The relay to a replication source in another region.
     pub(super) relay: Option<CrossRegionRelay>,
     /// The name of the replication slot that this writer uses, if its cluster replicates from a standalone DB instance.
@@ -80,11 +80,11 @@ pub(super) struct LocalMember {
     pub(super) silent_since: Option<Instant>,
     /// Since when a reader that is about to start has waited for the writer's checkpoint.
     pub(super) awaits_checkpoint_since: Option<Instant>,
-    pub(super) quota: Option<TempFileQuota>,
+    pub(super) quota: Option<TempFileQuotaEnforcer>,
     /// The engine's load and idleness measurements. Set only while a serverless engine runs.
     pub(super) meter: Option<ServerlessLoadMeter>,
     /// The catalog records in which this serverless instance was found to be paused.
-    pub(super) asleep: Option<MemberAssignment>,
+    pub(super) asleep: Option<MemberCatalogSnapshot>,
     /// The writer's detector of stalls in its volume's log.
     pub(super) storage: VolumeStallDetector,
     /// Since when all attempts to start the member's engine have failed.
@@ -105,18 +105,18 @@ pub(super) struct LocalMember {
     report: AuroraMemberReport,
 }
 
-impl LocalMember {
+impl LocalMemberState {
     pub(super) fn new(
-        host: Arc<AuroraAgentHost>,
+        host: Arc<AuroraAgentContext>,
         resource_id: &str,
-    ) -> Result<LocalMember, EngineError> {
+    ) -> Result<LocalMemberState, EngineError> {
         let folder = host.config.folder.join(resource_id);
         let paths = MemberPaths::new(&folder, &host.base.account)?;
         // If this node opened the volume for writing before it restarted, that mount ended with the node. The volume must never be
         // opened at that epoch again.
         let gave_up = opened_epoch::read(paths.root())?;
         let base = &host.base;
-        Ok(LocalMember {
+        Ok(LocalMemberState {
             encrypted_folder: EncryptedFolder::new(
                 &base.catalog,
                 &base.lease,
@@ -130,7 +130,7 @@ impl LocalMember {
             mount: None,
             engine: None,
             slot: MountSlot::First,
-            succession: ReaderReplacement::default(),
+            succession: ReaderReplacementState::default(),
             relay: None,
             source_slot: None,
             knows_global_role: false,
@@ -191,7 +191,7 @@ impl LocalMember {
         }
     }
 
-    pub(super) fn server(&self) -> Option<ServerHandle> {
+    pub(super) fn server(&self) -> Option<ServerProcessHandle> {
         Some(self.engine.as_ref()?.server.clone())
     }
 
@@ -211,7 +211,7 @@ impl LocalMember {
 
     /// Detects that an earlier incarnation of this node opened the volume at this epoch. The node's own record of that may have
     /// been lost with its disk.
-    pub(super) fn notice_opened(&mut self, assignment: &MemberAssignment) {
+    pub(super) fn notice_opened(&mut self, assignment: &MemberCatalogSnapshot) {
         let cluster = assignment.cluster();
         let has_opened = self.mount.as_ref().is_some_and(|mount| mount.at.is_some());
         if !has_opened && assignment.writes() && cluster.opened == Some(cluster.epoch) {
@@ -219,7 +219,7 @@ impl LocalMember {
         }
     }
 
-    pub(super) fn facts(&self, assignment: &MemberAssignment) -> MemberStepInputs {
+    pub(super) fn facts(&self, assignment: &MemberCatalogSnapshot) -> MemberStepInputs {
         let cluster = assignment.cluster();
         let mount = self
             .mount
@@ -269,16 +269,16 @@ impl LocalMember {
     }
 
     /// Whether a reader's major version differs from the cluster's, so that the reader must be rebuilt.
-    fn is_of_another_version(&self, assignment: &MemberAssignment) -> bool {
+    fn is_of_another_version(&self, assignment: &MemberCatalogSnapshot) -> bool {
         let recorded = &assignment.cluster().settings.engine_version;
         let mut engine = self.engine.iter();
         !assignment.writes() && engine.any(|engine| !engine.version.is_of_series(recorded))
     }
 
-    pub(super) fn adopt(&mut self, engine: RunningEngine, assignment: &MemberAssignment) {
+    pub(super) fn adopt(&mut self, engine: RunningEngine, assignment: &MemberCatalogSnapshot) {
         let host = &self.host.base;
         let server = engine.server.sql.clone();
-        self.quota = Some(TempFileQuota::of_class(
+        self.quota = Some(TempFileQuotaEnforcer::of_class(
             host,
             &self.resource_id,
             server,
@@ -357,7 +357,7 @@ impl LocalMember {
     /// Stops this instance's engine, and then ends its mount of the volume.
     pub(super) async fn end_all(&mut self, how: EngineShutdownMode) {
         self.end_sibling().await;
-        self.succession = ReaderReplacement::default();
+        self.succession = ReaderReplacementState::default();
         let serves_files = self
             .mount_state()
             .is_some_and(|state| state.ended.is_none());
@@ -402,7 +402,7 @@ impl LocalMember {
     /// Sends the status report of a member whose engine does not serve queries.
     pub(super) fn report_state(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         engine: AuroraEngineState,
         detail: Option<String>,
     ) {

@@ -2,8 +2,8 @@
 //!
 //! Does not choose the writer: the catalog's record does, and the volume's segments fence all others.
 
-mod assignment;
 mod backup;
+mod catalog_snapshot;
 mod checkpoints;
 mod crash_injection;
 mod demotion;
@@ -23,6 +23,7 @@ mod reader_replacement;
 mod reconcile_loop;
 mod reconcile_steps;
 mod replica_cluster;
+mod segment_reconciler;
 mod serverless;
 mod snapshot_import;
 mod start_failures;
@@ -32,10 +33,9 @@ mod view_refresh;
 mod volume_copy;
 mod volume_layout;
 mod volume_stall;
-mod volumes;
 mod writer;
 
-pub use dependencies::{AuroraAgentConfig, AuroraAgentHost};
+pub use dependencies::{AuroraAgentConfig, AuroraAgentContext};
 pub use main_loop::{run_agent, run_segments};
 pub use volume_copy::move_manifest;
 pub(crate) use volume_copy::parts_of;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use quorate_engines::remove_leftovers;
 use quorate_volume_fs::fuse::force_unmount;
 
-use crate::agent::member_state::LocalMember;
+use crate::agent::member_state::LocalMemberState;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum MountSlot {
@@ -40,7 +40,7 @@ impl MountSlot {
     }
 }
 
-impl LocalMember {
+impl LocalMemberState {
     pub(super) fn mountpoint(&self, slot: MountSlot) -> PathBuf {
         slot.folder(self.paths.root()).join("data")
     }

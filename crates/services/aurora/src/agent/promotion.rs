@@ -7,14 +7,14 @@ use quorate_rds::clusters::model::AuroraEngineState;
 use quorate_rds_agent::ReconcileError;
 use quorate_volume::protocol::VolumeEpoch;
 
-use crate::agent::assignment::MemberAssignment;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::engine::{EngineRole, EngineShutdownMode};
-use crate::agent::member_state::LocalMember;
+use crate::agent::member_state::LocalMemberState;
 use crate::agent::writer::update_internal_objects;
 use crate::mount_protocol::ReaderMountCommand;
 
-impl LocalMember {
-    pub(super) fn is_promotable(&self, assignment: &MemberAssignment) -> bool {
+impl LocalMemberState {
+    pub(super) fn is_promotable(&self, assignment: &MemberCatalogSnapshot) -> bool {
         let recorded = &assignment.cluster().settings.engine_version;
         let is_of_version = self
             .engine
@@ -28,7 +28,7 @@ impl LocalMember {
 
     pub(super) async fn seal(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         let layout = self.layout(assignment)?;
         if !self.claim_epoch(assignment).await? {
@@ -52,7 +52,7 @@ impl LocalMember {
 
     pub(super) async fn promote(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         self.report_state(assignment, AuroraEngineState::Starting, None);
         let (Some(mount), Some(engine)) = (&mut self.mount, &mut self.engine) else {
@@ -95,7 +95,7 @@ impl LocalMember {
         Ok(())
     }
 
-    pub(super) async fn remount(&mut self, assignment: &MemberAssignment) {
+    pub(super) async fn remount(&mut self, assignment: &MemberCatalogSnapshot) {
         self.end_engine(EngineShutdownMode::AtOnce).await;
         self.crashed = false;
         let Some(mount) = &mut self.mount else {

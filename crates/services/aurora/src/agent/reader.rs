@@ -10,26 +10,26 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::transitions;
 use quorate_rds::proxies::PlannedInterruption;
 use quorate_rds_agent::{ReconcileError, disk_of};
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::engine::{EngineRole, EngineShutdownMode, ServerHandle};
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::engine::{EngineRole, EngineShutdownMode, ServerProcessHandle};
+use crate::agent::member_state::LocalMemberState;
 use crate::agent::writer::forget_slots;
 
 /// How long a reader may fail to stream from a serving writer before it is rebuilt.
 pub(super) const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 
-impl LocalMember {
+impl LocalMemberState {
     /// Starts a reader's engine on its snapshot (view) of the volume. If that fails, the next attempt gets a new snapshot:
     /// restarted segments may report an old LSN, from before the database was complete.
     pub(super) async fn start_reader(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         let part = EngineRole::Reads(writer_address(assignment));
         self.source_slot = None;
@@ -45,10 +45,10 @@ impl LocalMember {
     /// Runs one periodic supervision pass over a running reader.
     pub(super) async fn supervise_reader(
         &mut self,
-        assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let Some(server) = self.server() else {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         };
         let following = server.cluster.following().await?;
         self.send_report(AuroraMemberReport {
@@ -60,7 +60,7 @@ impl LocalMember {
             detail: following.trouble,
         });
         if self.crash_on_order().await {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         let writer = writer_address(assignment);
         if self.is_alone && writer.is_some() {
@@ -69,7 +69,7 @@ impl LocalMember {
                 .change(&self.host, transitions::member_builds)
                 .await?;
             self.end_all(EngineShutdownMode::AtOnce).await;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if writer.is_some() && self.view_follows != assignment.cluster().unrepeatable_at {
             tracing::info!(member = %assignment.name(), "the writer's log does not give its data: the reader restarts on a newer view");
@@ -77,15 +77,15 @@ impl LocalMember {
                 .change(&self.host, transitions::member_builds)
                 .await?;
             self.end_all(EngineShutdownMode::AtOnce).await;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if let Some(writer) = writer
             && server.cluster.keep_source(self, writer).await?
         {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if self.reconcile_replacement(assignment, &server).await {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         self.is_current |= following.streams;
         server
@@ -96,7 +96,7 @@ impl LocalMember {
             return self.supervise_without_writer(assignment, &server).await;
         }
         let Some(writer) = writer else {
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         };
         if following.paused && server.cluster.is_outgrown(self, assignment).await? {
             return self.drain_for_higher_limits(assignment, &server).await;
@@ -106,7 +106,7 @@ impl LocalMember {
             && !self.stays_for_clients(&server).await?
             && self.leave_for_a_newer_view(assignment).await?
         {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if !following.streams {
             return self.watch_stream(assignment).await;
@@ -122,28 +122,28 @@ impl LocalMember {
     /// `max_connections`.
     async fn drain_for_higher_limits(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let restart = PlannedInterruption::of_reader(
             assignment.cluster(),
             assignment.member(),
             &self.host.base.config.node,
         );
         if !restart.request(&self.host.base.catalog).await? {
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         self.stops_for_higher_limits(assignment, server).await?;
         restart.finish(&self.host.base.catalog).await?;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
     /// Stops an engine whose replay is blocked because its source has a higher limit, such as `max_connections`. It then restarts
     /// with that limit. Returns true if it was stopped.
     pub(super) async fn stops_for_higher_limits(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<bool, ReconcileError> {
         if !server.cluster.is_outgrown(self, assignment).await? {
             return Ok(false);
@@ -160,27 +160,27 @@ impl LocalMember {
     /// volume, since a newer one has no more data. A reader on a stale snapshot restarts.
     async fn supervise_without_writer(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         self.silent_since = None;
         if self.is_current {
             return self.keep_reading(assignment, server).await;
         }
         if assignment.cluster().writer_runs() {
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         tracing::info!(member = %assignment.name(), "the reader's view is old and there is no writer to follow: the reader restarts");
         self.end_all(EngineShutdownMode::AtOnce).await;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
     /// Reports to the catalog that the reader serves queries, and reconciles its parameters.
     async fn keep_reading(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let address = server.sql.address().await;
         let draining = self.succession.draining();
         let member = assignment.member();
@@ -195,7 +195,7 @@ impl LocalMember {
                     Some(record)
                 })
                 .await?;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         self.keep_parameters(assignment, server).await
     }
@@ -210,7 +210,10 @@ impl LocalMember {
 
     /// Whether the reader postpones its restart on a newer snapshot of the volume, because it has client sessions and the disk has
     /// space. Its disk use is bounded: its locally written pages never exceed the size of its files.
-    async fn stays_for_clients(&self, server: &ServerHandle) -> Result<bool, ReconcileError> {
+    async fn stays_for_clients(
+        &self,
+        server: &ServerProcessHandle,
+    ) -> Result<bool, ReconcileError> {
         Ok(self.has_disk_space() && server.cluster.has_clients().await?)
     }
 
@@ -225,7 +228,7 @@ impl LocalMember {
     /// this reader was stopped.
     async fn leave_for_a_newer_view(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<bool, ReconcileError> {
         let bytes = self.overlay_bytes();
         let cannot_wait = bytes / 2 > self.host.config.overlay_bytes_max;
@@ -252,24 +255,24 @@ impl LocalMember {
     /// is gone.
     async fn watch_stream(
         &mut self,
-        assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let now = Instant::now();
         let since = *self.silent_since.get_or_insert(now);
         if now.saturating_duration_since(since) < STREAM_TIMEOUT {
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         tracing::warn!(member = %assignment.name(), "the reader receives no stream although the writer is running: the reader is rebuilt");
         assignment
             .change(&self.host, transitions::member_builds)
             .await?;
         self.end_all(EngineShutdownMode::AtOnce).await;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 }
 
 /// The writer's replication address, once it serves at the present epoch and while its node is not silent.
-fn writer_address(assignment: &MemberAssignment) -> Option<SocketAddr> {
+fn writer_address(assignment: &MemberCatalogSnapshot) -> Option<SocketAddr> {
     address_of_writer(assignment.cluster())
 }
 

@@ -8,8 +8,8 @@ use tokio::time::Instant;
 
 use quorate_rds::clusters::model::AuroraMemberReport;
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::dependencies::AuroraAgentContext;
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// The timeout for asking another node for its reader's lag. The query blocks the member's reconcile loop, and so any failover.
@@ -23,7 +23,11 @@ pub(super) struct ReaderLags(BTreeMap<String, (u64, Instant)>);
 
 impl ReaderLags {
     /// Queries the nodes of the readers whose cached lag is stale.
-    pub(super) async fn refresh(&mut self, host: &AuroraAgentHost, assignment: &MemberAssignment) {
+    pub(super) async fn refresh(
+        &mut self,
+        host: &AuroraAgentContext,
+        assignment: &MemberCatalogSnapshot,
+    ) {
         self.0.retain(|_, (_, at)| at.elapsed() < KEPT_FOR);
         let mut asking = JoinSet::new();
         for (name, member) in assignment.cluster().readers() {
@@ -55,7 +59,7 @@ impl ReaderLags {
         }
     }
 
-    /// Appends each reader's lag to the topology from [`MemberAssignment::reported_members`]. A lag is at least 1 ms, because ProxySQL
+    /// Appends each reader's lag to the topology from [`MemberCatalogSnapshot::reported_members`]. A lag is at least 1 ms, because ProxySQL
     /// treats only members with a lag above 0 as readers.
     pub(super) fn added_to(&self, members: &str) -> String {
         let with_lag = |member: &str| match member

@@ -9,12 +9,12 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use quorate_engines::{EngineError, HostUsage, MemberPaths};
-use quorate_rds_agent::{ReconcileError, TempFileQuota, listen_address};
+use quorate_engines::{EngineError, HostCapacity, MemberPaths};
+use quorate_rds_agent::{ReconcileError, TempFileQuotaEnforcer, listen_address};
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::engine::{EngineRole, EngineShutdownMode, RunningEngine, ServerHandle};
-use crate::agent::member_state::{LocalMember, STOP_TIMEOUT, VolumeMount};
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::engine::{EngineRole, EngineShutdownMode, RunningEngine, ServerProcessHandle};
+use crate::agent::member_state::{LocalMemberState, STOP_TIMEOUT, VolumeMount};
 use crate::agent::reader::{STREAM_TIMEOUT, address_of_writer};
 use crate::decide::reader_replacement::{
     EngineDrainInputs, EngineDrainStep, ReaderReplacementInputs, decide_drain, is_successor_due,
@@ -32,7 +32,7 @@ const MEMORY_MARGIN: f64 = 1.5;
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
-pub(super) struct ReaderReplacement {
+pub(super) struct ReaderReplacementState {
     sibling: Option<SecondReaderEngine>,
     failed_at: Option<Instant>,
     /// The size of the serving engine's locally written pages (its overlay) when it took over.
@@ -54,11 +54,11 @@ enum ReaderReplacementStage {
     Draining {
         address: SocketAddr,
         streamed_at: Instant,
-        _quota: Option<TempFileQuota>,
+        _quota: Option<TempFileQuotaEnforcer>,
     },
 }
 
-impl ReaderReplacement {
+impl ReaderReplacementState {
     pub(super) fn is_under_way(&self) -> bool {
         self.sibling.is_some()
     }
@@ -85,7 +85,7 @@ impl SecondReaderEngine {
         }
     }
 
-    fn server(&self) -> ServerHandle {
+    fn server(&self) -> ServerProcessHandle {
         self.engine
             .as_ref()
             .expect("it is past mounting")
@@ -94,13 +94,13 @@ impl SecondReaderEngine {
     }
 }
 
-impl LocalMember {
+impl LocalMemberState {
     /// Begins or advances the replacement of the reader's engine by one on a newer snapshot (view) of the volume. Returns true if
     /// the new engine has taken over.
     pub(super) async fn reconcile_replacement(
         &mut self,
-        assignment: &MemberAssignment,
-        serving: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        serving: &ServerProcessHandle,
     ) -> bool {
         let slot = self.slot;
         let result = match self.succession.sibling.take() {
@@ -125,8 +125,8 @@ impl LocalMember {
     /// too small for two.
     pub(super) async fn can_have_successor(
         &self,
-        assignment: &MemberAssignment,
-        serving: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        serving: &ServerProcessHandle,
     ) -> Result<bool, EngineError> {
         if serving.replaceable.is_none()
             || assignment
@@ -142,8 +142,8 @@ impl LocalMember {
 
     async fn mount_successor(
         &mut self,
-        assignment: &MemberAssignment,
-        serving: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        serving: &ServerProcessHandle,
     ) -> Result<(), ReconcileError> {
         let facts = ReaderReplacementInputs {
             overlay_bytes: self.overlay_bytes(),
@@ -180,8 +180,8 @@ impl LocalMember {
     /// needed.
     async fn advance(
         &mut self,
-        assignment: &MemberAssignment,
-        serving: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        serving: &ServerProcessHandle,
         sibling: &mut SecondReaderEngine,
     ) -> Result<bool, ReconcileError> {
         sibling.check_alive()?;
@@ -215,7 +215,7 @@ impl LocalMember {
 
     async fn launch_successor(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         sibling: &mut SecondReaderEngine,
     ) -> Result<(), ReconcileError> {
         if sibling.mount.process.state().borrow().mounted.is_none() {
@@ -237,8 +237,8 @@ impl LocalMember {
     /// Whether the reader's second engine is streaming the writer's log.
     async fn keep_following(
         &self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<bool, ReconcileError> {
         if let Some(writer) = address_of_writer(assignment.cluster()) {
             server.cluster.keep_source(self, writer).await?;
@@ -252,7 +252,11 @@ impl LocalMember {
     }
 
     /// Swaps the serving engine and its replacement. The next supervision round updates the catalog, and so the endpoints.
-    async fn switch_to(&mut self, assignment: &MemberAssignment, sibling: &mut SecondReaderEngine) {
+    async fn switch_to(
+        &mut self,
+        assignment: &MemberCatalogSnapshot,
+        sibling: &mut SecondReaderEngine,
+    ) {
         tracing::info!(member = %assignment.name(), took = ?sibling.since.elapsed(), "the reader's successor takes the new connections");
         let successor = std::mem::replace(&mut sibling.engine, self.engine.take());
         std::mem::swap(
@@ -272,7 +276,7 @@ impl LocalMember {
 
     async fn drain(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         sibling: &mut SecondReaderEngine,
     ) -> Result<bool, ReconcileError> {
         let former = sibling.server();
@@ -355,8 +359,8 @@ async fn poll<T>(asking: impl Future<Output = Result<T, ReconcileError>>) -> Opt
 }
 
 async fn has_reached(
-    successor: &ServerHandle,
-    serving: &ServerHandle,
+    successor: &ServerProcessHandle,
+    serving: &ServerProcessHandle,
 ) -> Result<bool, EngineError> {
     let (Some(successor), Some(serving)) = (&successor.replaceable, &serving.replaceable) else {
         return Ok(false);
@@ -366,7 +370,7 @@ async fn has_reached(
         .await
 }
 
-async fn has_memory_for_another(server: &ServerHandle) -> Result<bool, EngineError> {
-    let host = HostUsage::read().map_err(EngineError::io("measure the host's memory"))?;
+async fn has_memory_for_another(server: &ServerProcessHandle) -> Result<bool, EngineError> {
+    let host = HostCapacity::read().map_err(EngineError::io("measure the host's memory"))?;
     Ok(host.available_bytes > MEMORY_MARGIN * server.process().usage().await?.memory_bytes)
 }

@@ -1,28 +1,31 @@
 //! The reconcile loop of one member: reads the state, decides the next step and executes it, until the member is gone.
 
-use quorate_control::{DrivenMember, HeavyWorkKind, HeavyWorkTicket, QUEUED, ReconcileOutcome};
+use quorate_control::{
+    HeavyWorkKind, HeavyWorkTicket, MemberReconcileOutcome, QUEUED, ReconcilableMember,
+};
 use quorate_rds::clusters::model::ClusterStatus;
 use quorate_rds::proxies::PlannedInterruption;
 use quorate_rds_agent::ReconcileError;
 
-use crate::agent::assignment::MemberAssignment;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::engine::EngineShutdownMode;
-use crate::agent::member_state::LocalMember;
+use crate::agent::member_state::LocalMemberState;
 use crate::decide::member::{MemberStep, decide_member};
 
-impl DrivenMember for LocalMember {
+impl ReconcilableMember for LocalMemberState {
     type Error = ReconcileError;
 
-    async fn poll(&mut self) -> Result<ReconcileOutcome, ReconcileError> {
+    async fn poll(&mut self) -> Result<MemberReconcileOutcome, ReconcileError> {
         self.asleep
             .take_if(|assignment| !assignment.is_current(&self.host.base.catalog));
         if self.asleep.is_some() {
-            return Ok(ReconcileOutcome::Asleep);
+            return Ok(MemberReconcileOutcome::Asleep);
         }
         // Take the ticket for the node's heavy-work queue, so that an early return releases it.
         let mut turn = self.turn.take();
         self.notice_exit();
-        let Some(assignment) = MemberAssignment::at(&self.host.base.catalog, &self.resource_id)?
+        let Some(assignment) =
+            MemberCatalogSnapshot::at(&self.host.base.catalog, &self.resource_id)?
         else {
             return self.leave_when_gone().await;
         };
@@ -41,7 +44,7 @@ impl DrivenMember for LocalMember {
             };
             if !reboot.request(&self.host.base.catalog).await? {
                 self.inputs.push(PlannedInterruption::inputs());
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
         }
         // Only initialization queues as heavy work. Starting a writer or its readers is part of a failover, and must not wait.
@@ -49,7 +52,7 @@ impl DrivenMember for LocalMember {
         if !self.host.base.turns.admits(&mut turn, work) {
             self.turn = turn;
             self.report_waiting(&assignment, QUEUED);
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
             // The member no longer just runs or upgrades its engine, so cancel any major upgrade in progress.
@@ -67,7 +70,7 @@ impl DrivenMember for LocalMember {
             tracing::warn!(member = %assignment.name(), %error, "a serverless member was not measured");
         }
         let progress = self.perform(&assignment, step).await?;
-        if progress == ReconcileOutcome::Steady {
+        if progress == MemberReconcileOutcome::Steady {
             self.failing_since = None;
             let cluster = assignment.cluster();
             let needs_polls = cluster.scaling_of(assignment.member()).is_some()
@@ -75,10 +78,10 @@ impl DrivenMember for LocalMember {
                 || cluster.settings.iam_authentication
                 || self.succession.is_under_way();
             if cluster.status == ClusterStatus::Available && !needs_polls {
-                return Ok(ReconcileOutcome::Idle);
+                return Ok(MemberReconcileOutcome::Idle);
             }
         }
-        self.asleep = (progress == ReconcileOutcome::Asleep).then_some(assignment);
+        self.asleep = (progress == MemberReconcileOutcome::Asleep).then_some(assignment);
         Ok(progress)
     }
 

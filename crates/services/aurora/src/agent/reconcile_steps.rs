@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rand::RngExt;
 
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_disposal::DisposalReason;
 use quorate_engines::EngineError;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
@@ -15,14 +15,14 @@ use quorate_volume::VolumeLayout;
 use quorate_volume::protocol::{VolumeEpoch, VolumeId};
 use quorate_volume_fs::fuse::force_unmount;
 
-use crate::agent::assignment::MemberAssignment;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::dependencies::MountHandle;
 use crate::agent::engine::{EngineRole, EngineShutdownMode};
-use crate::agent::member_state::{LocalMember, VolumeMount};
+use crate::agent::member_state::{LocalMemberState, VolumeMount};
 use crate::agent::mount_process::MountProcess;
 use crate::agent::mount_slot::MountSlot;
 use crate::agent::opened_epoch;
-use crate::agent::view_refresh::ReaderViewRefresh;
+use crate::agent::view_refresh::ViewRefreshState;
 use crate::agent::volume_layout::layout_of;
 use crate::decide::member::MemberStep;
 use crate::mount_protocol::{MountMode, MountSpec};
@@ -30,13 +30,13 @@ use crate::mount_protocol::{MountMode, MountSpec};
 /// How long an engine may take to recover and accept connections.
 const START_TIMEOUT: Duration = Duration::from_secs(600);
 
-impl LocalMember {
+impl LocalMemberState {
     /// Executes one reconcile action for this member.
     pub(super) async fn perform(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         step: MemberStep,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         match step {
             MemberStep::StopAll => self.end_all(EngineShutdownMode::AtOnce).await,
             MemberStep::StopInOrder => self.end_all(EngineShutdownMode::InOrder).await,
@@ -46,7 +46,7 @@ impl LocalMember {
                 assignment
                     .change(&self.host, transitions::member_stopped)
                     .await?;
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             MemberStep::Pause => return self.pause(assignment).await,
             MemberStep::LetGo => return self.let_go(assignment).await,
@@ -57,7 +57,7 @@ impl LocalMember {
             MemberStep::Remount => self.remount(assignment).await,
             MemberStep::MountReader if self.is_backing_off() => {
                 self.report_waiting(assignment, "the last mount was unusable");
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             MemberStep::MountReader => return self.mount_reader(assignment).await,
             MemberStep::Initialize => return self.initialize(assignment).await,
@@ -72,13 +72,13 @@ impl LocalMember {
             MemberStep::Supervise => return self.supervise_reader(assignment).await,
             MemberStep::Wait(why) => {
                 self.report_waiting(assignment, why);
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
         }
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
-    pub(super) fn report_waiting(&mut self, assignment: &MemberAssignment, why: &str) {
+    pub(super) fn report_waiting(&mut self, assignment: &MemberCatalogSnapshot, why: &str) {
         let opening = self.mount_state().and_then(|state| state.opening);
         let state = if self.mount.is_some() {
             AuroraEngineState::Mounting
@@ -90,7 +90,9 @@ impl LocalMember {
     }
 
     /// Removes the local files of a member that was deleted or placed elsewhere, once a quorum read confirms that.
-    pub(super) async fn leave_when_gone(&mut self) -> Result<ReconcileOutcome, ReconcileError> {
+    pub(super) async fn leave_when_gone(
+        &mut self,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let clusters = self.host.base.catalog.list::<Cluster>().await?;
         let node = &self.host.base.config.node;
         let mut members = clusters.iter().flat_map(|c| c.record.members.values());
@@ -98,11 +100,11 @@ impl LocalMember {
             m.resource_id == self.resource_id && m.node.as_ref() == Some(node)
         };
         if members.any(here) {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         tracing::info!(resource = %self.resource_id, "a cluster member is no longer on this node");
         self.remove().await?;
-        Ok(ReconcileOutcome::Gone)
+        Ok(MemberReconcileOutcome::Gone)
     }
 
     async fn remove(&mut self) -> Result<(), ReconcileError> {
@@ -118,8 +120,8 @@ impl LocalMember {
 
     async fn let_go(
         &mut self,
-        assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         self.remove().await?;
         let node = self.host.base.config.node.clone();
         assignment
@@ -127,11 +129,11 @@ impl LocalMember {
                 transitions::member_cleaned_up(cluster, at.member, &node)
             })
             .await?;
-        Ok(ReconcileOutcome::Waiting)
+        Ok(MemberReconcileOutcome::Waiting)
     }
 
     /// Stops the writer's remaining processes and reports that. The controller then assigns another writer or epoch.
-    pub(super) async fn give_up(&mut self, assignment: &MemberAssignment) {
+    pub(super) async fn give_up(&mut self, assignment: &MemberCatalogSnapshot) {
         let why = self.mount_state().and_then(|state| state.ended);
         let why = why.unwrap_or_else(|| String::from("the database engine has ended"));
         self.end_all(EngineShutdownMode::AtOnce).await;
@@ -141,7 +143,7 @@ impl LocalMember {
 
     pub(super) fn layout(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<VolumeLayout, ReconcileError> {
         let volume = VolumeId(assignment.cluster().resource_id.clone());
         let layout = layout_of(self.host.base.catalog.view(), &volume)?;
@@ -150,7 +152,10 @@ impl LocalMember {
         })
     }
 
-    async fn mount_writer(&mut self, assignment: &MemberAssignment) -> Result<(), ReconcileError> {
+    async fn mount_writer(
+        &mut self,
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<(), ReconcileError> {
         let mode = MountMode::Writer {
             epoch: VolumeEpoch(assignment.epoch().0),
             format: !assignment.cluster().created,
@@ -167,7 +172,7 @@ impl LocalMember {
     /// next poll sees that.
     pub(super) async fn claim_epoch(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<bool, ReconcileError> {
         opened_epoch::write(self.paths.root(), assignment.epoch())?;
         assignment
@@ -179,8 +184,8 @@ impl LocalMember {
     /// writer, the reader catches up from its log, and gets no clients before it streams.
     async fn mount_reader(
         &mut self,
-        assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let alone = !assignment.cluster().writer_runs();
         let mode = MountMode::Reader {
             view: rand::rng().random(),
@@ -200,18 +205,18 @@ impl LocalMember {
             && self.awaits_checkpoint(assignment).await
         {
             self.report_waiting(assignment, "waiting for the writer's checkpoint");
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         self.start_mount(assignment, mode, None).await?;
         self.is_alone = alone;
         self.view_follows = assignment.cluster().unrepeatable_at;
         self.is_current = alone;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
     async fn start_mount(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         mode: MountMode,
         at: Option<quorate_base::Epoch>,
     ) -> Result<(), ReconcileError> {
@@ -224,7 +229,7 @@ impl LocalMember {
 
     pub(super) async fn spawn_mount(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         mode: MountMode,
         at: Option<quorate_base::Epoch>,
         slot: MountSlot,
@@ -236,7 +241,7 @@ impl LocalMember {
         std::fs::create_dir_all(&mountpoint).map_err(EngineError::io("make a mount point"))?;
         let layout = self.layout(assignment)?;
         let moving =
-            matches!(mode, MountMode::Reader { follows: true, .. }).then(ReaderViewRefresh::new);
+            matches!(mode, MountMode::Reader { follows: true, .. }).then(ViewRefreshState::new);
         let spec = MountSpec {
             identity: self.host.config.identity.clone(),
             node: base.config.node.clone(),
@@ -268,17 +273,17 @@ impl LocalMember {
 
     async fn initialize(
         &mut self,
-        assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         if self.paths.data().join(INITIALIZED).exists() {
             return self
                 .start_writer(assignment)
                 .await
-                .map(|()| ReconcileOutcome::Done);
+                .map(|()| MemberReconcileOutcome::Done);
         }
         if let Some(id) = &assignment.cluster().instance_snapshot {
-            if self.import_snapshot(assignment, id).await? == ReconcileOutcome::Waiting {
-                return Ok(ReconcileOutcome::Waiting);
+            if self.import_snapshot(assignment, id).await? == MemberReconcileOutcome::Waiting {
+                return Ok(MemberReconcileOutcome::Waiting);
             }
         } else {
             self.report_state(
@@ -290,13 +295,13 @@ impl LocalMember {
         }
         std::fs::write(self.paths.data().join(INITIALIZED), b"")
             .map_err(EngineError::io("mark the volume as made"))?;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
     /// Starts this Aurora instance's engine on the mounted volume, in the role `part`.
     pub(super) async fn start_engine(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         part: EngineRole,
     ) -> Result<(), ReconcileError> {
         self.report_state(assignment, AuroraEngineState::Starting, None);
@@ -340,13 +345,13 @@ impl LocalMember {
 
     /// Waits until the volume is unwritable and the cluster has no running writer. A reader that waits for log to catch up from a
     /// stale snapshot of the volume can then never get it.
-    async fn writer_is_gone(&self, assignment: &MemberAssignment) {
+    async fn writer_is_gone(&self, assignment: &MemberCatalogSnapshot) {
         let catalog = &self.host.base.catalog;
         let mut wakeup = catalog.view().subscribe();
         let is_gone = |cluster: &Cluster| cluster.unwritable.is_some() && !cluster.writer_runs();
         loop {
             wakeup.mark_unchanged();
-            match MemberAssignment::at(catalog, &self.resource_id) {
+            match MemberCatalogSnapshot::at(catalog, &self.resource_id) {
                 Ok(Some(now)) if is_gone(now.cluster()) => return,
                 Ok(_) => {}
                 Err(e) => {
@@ -361,7 +366,7 @@ impl LocalMember {
 
     pub(super) async fn restart(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         tracing::info!(member = %assignment.name(), "restarting as requested");
         assignment

@@ -11,16 +11,16 @@ use quorate_rds::model::{Instance, SourceRegionContact};
 use quorate_rds::offerings::EngineProgram;
 use quorate_rds_agent::{ReconcileError, replica_slot};
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::engine::{EngineRole, ReaderReplicationStatus, ServerHandle};
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::engine::{EngineRole, ReaderReplicationStatus, ServerProcessHandle};
+use crate::agent::member_state::LocalMemberState;
 use crate::agent::reader::address_of_writer;
 
-impl LocalMember {
+impl LocalMemberState {
     /// The role in which the writer's engine is to start.
     pub(super) async fn role_of_writer(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<EngineRole, ReconcileError> {
         self.relay = None;
         Ok(match assignment.cluster().followed() {
@@ -33,7 +33,7 @@ impl LocalMember {
     /// Whether a green side's PostgreSQL stopped before it was promoted. It must start as a standby and be promoted then: crash
     /// recovery begins no timeline, so nothing would record the fork. One that was promoted must not begin a second timeline, whose
     /// later start would be taken for the fork. PostgreSQL removes the signal file in its promotion, and other engines have none.
-    fn resumes_promotion(&self, assignment: &MemberAssignment) -> Result<bool, EngineError> {
+    fn resumes_promotion(&self, assignment: &MemberCatalogSnapshot) -> Result<bool, EngineError> {
         let cluster = assignment.cluster();
         if cluster.replicates.is_none() || cluster.access.is_open() || cluster.global.is_some() {
             return Ok(false);
@@ -44,7 +44,7 @@ impl LocalMember {
     }
 
     /// Whether the writer's engine must restart to change between accepting writes and replicating from another cluster.
-    pub(super) fn restarts_for_role(&self, assignment: &MemberAssignment) -> bool {
+    pub(super) fn restarts_for_role(&self, assignment: &MemberCatalogSnapshot) -> bool {
         let cluster = assignment.cluster();
         if cluster.followed().is_some() {
             // A former primary must restart to replicate from another cluster: readers can share files only with a writer that is
@@ -60,8 +60,8 @@ impl LocalMember {
     /// diverged from its source.
     pub(super) async fn promote_replica(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<(), ReconcileError> {
         server.cluster.promote_replica().await?;
         self.relay = None;
@@ -76,7 +76,7 @@ impl LocalMember {
     }
 
     /// Whether the replica cluster was promoted while its engine still replicates from the former source.
-    pub(super) fn is_promoted(&self, assignment: &MemberAssignment) -> bool {
+    pub(super) fn is_promoted(&self, assignment: &MemberCatalogSnapshot) -> bool {
         let replicates = |part| matches!(part, EngineRole::Replicates(_));
         let engine = self.engine.as_ref();
         assignment.cluster().followed().is_none()
@@ -87,8 +87,8 @@ impl LocalMember {
     /// accepts writes itself.
     pub(super) async fn follow_source(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<Option<ReaderReplicationStatus>, ReconcileError> {
         let Some(source) = assignment.cluster().followed() else {
             return Ok(None);
@@ -112,7 +112,7 @@ impl LocalMember {
     /// The replication address of another cluster's writer, or of a DB instance's primary.
     async fn writer_of(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         resource_id: &str,
     ) -> Result<Option<SocketAddr>, ReconcileError> {
         if assignment.cluster().demotion().is_some() {

@@ -5,19 +5,19 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
-use quorate_control::{ReconcileOutcome, Txn};
-use quorate_engines::{EngineError, HostUsage};
-use quorate_rds::clusters::model::{AuroraEngineState, ServerlessCapacity};
+use quorate_control::{MemberReconcileOutcome, Txn};
+use quorate_engines::{EngineError, HostCapacity};
+use quorate_rds::clusters::model::{AuroraEngineState, CapacityInHalfAcus};
 use quorate_rds::clusters::transitions;
 use quorate_rds::events::instance_event;
-use quorate_rds::model::{EventCategory, MemberState};
+use quorate_rds::model::{CopyLifecycleState, EventCategory};
 use quorate_rds_agent::{ReconcileError, metric_subjects};
 use quorate_volume::protocol::VolumeId;
 use quorate_volume::redo::RedoSource;
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::engine::{EngineShutdownMode, ServerHandle};
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::engine::{EngineShutdownMode, ServerProcessHandle};
+use crate::agent::member_state::LocalMemberState;
 use crate::agent::volume_layout::layout_of;
 use crate::decide::serverless_capacity::CapacityDemandHistory;
 
@@ -35,9 +35,9 @@ const SETTLE_WITHIN: Duration = Duration::from_secs(3);
 pub(super) struct ServerlessLoadMeter {
     demand: CapacityDemandHistory,
     /// The time of the last load measurement, the engine's CPU time until then, and the capacity granted since.
-    last: Option<(Instant, f64, ServerlessCapacity)>,
+    last: Option<(Instant, f64, CapacityInHalfAcus)>,
     /// The capacity that the engine's buffer cache was sized for.
-    cache: Option<ServerlessCapacity>,
+    cache: Option<CapacityInHalfAcus>,
     resizing: JoinSet<Result<(), EngineError>>,
     /// The last cumulative session counts. An increase reveals connections that were too short for a poll to see.
     sessions: [Option<f64>; 3],
@@ -47,7 +47,7 @@ pub(super) struct ServerlessLoadMeter {
 }
 
 impl ServerlessLoadMeter {
-    async fn poll_clients(&mut self, server: &ServerHandle) -> Result<(), EngineError> {
+    async fn poll_clients(&mut self, server: &ServerProcessHandle) -> Result<(), EngineError> {
         // Take the idle timestamp first, so that a failed query clears it: an engine that does not answer is not known to be idle.
         let since = self.idle_since.take();
         let activity = server.sql.activity().await?;
@@ -65,7 +65,7 @@ impl ServerlessLoadMeter {
         Ok(())
     }
 
-    fn resize_cache(&mut self, server: &ServerHandle, capacity: ServerlessCapacity) {
+    fn resize_cache(&mut self, server: &ServerProcessHandle, capacity: CapacityInHalfAcus) {
         if let Some(Ok(Err(error))) = self.resizing.try_join_next() {
             tracing::info!(%error, "the cache is not resized yet");
             self.cache = None;
@@ -80,10 +80,10 @@ impl ServerlessLoadMeter {
     }
 }
 
-impl LocalMember {
+impl LocalMemberState {
     pub(super) async fn keep_capacity(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         let (Some(server), Some(meter), Some(scaling)) = (
             self.server(),
@@ -102,7 +102,7 @@ impl LocalMember {
             return Ok(());
         }
         let usage = server.process().usage().await?;
-        let host = HostUsage::read().map_err(EngineError::io("measure the host"))?;
+        let host = HostCapacity::read().map_err(EngineError::io("measure the host"))?;
         if let Some((at, cpu_s, granted)) = meter.last {
             meter.demand.note(
                 granted,
@@ -110,10 +110,10 @@ impl LocalMember {
                 usage.memory_bytes,
             );
         }
-        let of_host = ServerlessCapacity(
-            (host.memory_bytes / ServerlessCapacity::STEP.memory_bytes() as f64) as u16,
+        let of_host = CapacityInHalfAcus(
+            (host.memory_bytes / CapacityInHalfAcus::STEP.memory_bytes() as f64) as u16,
         )
-        .max(ServerlessCapacity::STEP);
+        .max(CapacityInHalfAcus::STEP);
         let wanted = meter.demand.wanted(scaling);
         let measured_at = Instant::now();
         let granted = wanted.min(of_host);
@@ -164,7 +164,7 @@ impl LocalMember {
         Ok(())
     }
 
-    pub(super) fn is_idle(&self, assignment: &MemberAssignment) -> bool {
+    pub(super) fn is_idle(&self, assignment: &MemberCatalogSnapshot) -> bool {
         let since = self.meter.as_ref().and_then(|meter| meter.idle_since);
         since
             .zip(assignment.cluster().settings.scaling)
@@ -179,23 +179,23 @@ impl LocalMember {
     /// Takes one step towards pausing the member, or polls it while it is paused.
     pub(super) async fn pause(
         &mut self,
-        assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
-        if assignment.member().state == MemberState::Running
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+        if assignment.member().state == CopyLifecycleState::Running
             && let (Some(server), Some(meter)) = (self.server(), &mut self.meter)
         {
             let is_followed = assignment.writes()
                 && assignment
                     .cluster()
                     .readers()
-                    .any(|(_, reader)| reader.state == MemberState::Running);
+                    .any(|(_, reader)| reader.state == CopyLifecycleState::Running);
             let is_drained = meter
                 .draining_since
                 .get_or_insert_with(Instant::now)
                 .elapsed()
                 >= DRAIN;
             if !is_drained || is_followed {
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             meter.poll_clients(&server).await?;
             if !self.is_idle(assignment) {
@@ -204,12 +204,12 @@ impl LocalMember {
                 return self.resume(assignment).await;
             }
             // Pause only if the cluster's record is unchanged: any change may have been a resume for a waiting client.
-            let unchanged = |cluster: &_, at: &transitions::MemberAtEpoch<'_>| {
+            let unchanged = |cluster: &_, at: &transitions::ClusterChangeAuthor<'_>| {
                 transitions::member_falls_asleep(cluster, at)
                     .filter(|_| cluster == assignment.cluster())
             };
             assignment.change(&self.host, unchanged).await?;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if !assignment.member().sleeps() || self.mount.is_some() {
             if assignment.writes()
@@ -233,19 +233,19 @@ impl LocalMember {
                 self.announce(assignment, "Successfully paused the DB instance.")
                     .await?;
             }
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if assignment.parameters()?.digest != assignment.member().parameters_applied.digest {
             return self.resume(assignment).await;
         }
-        Ok(ReconcileOutcome::Asleep)
+        Ok(MemberReconcileOutcome::Asleep)
     }
 
     /// Waits until the segments learn from the writer's heartbeat that its last records are durable. Otherwise those cannot be
     /// archived.
     async fn await_segments_durable(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         let catalog = &self.host.base.catalog;
         let volume = VolumeId(assignment.cluster().resource_id.clone());
@@ -281,19 +281,19 @@ impl LocalMember {
 
     async fn resume(
         &self,
-        assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         assignment
             .change(&self.host, |cluster, at| {
                 transitions::resumed(cluster, |name| name == at.member)
             })
             .await?;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
     async fn announce(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         message: &str,
     ) -> Result<(), ReconcileError> {
         let base = &self.host.base;

@@ -3,23 +3,23 @@
 use std::path::Path;
 use std::{fs, io};
 
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_engines::EngineError;
 use quorate_rds::clusters::model::AuroraEngineState;
-use quorate_rds::model::{InstanceRestore, Snapshot, SnapshotStatus};
+use quorate_rds::model::{InstanceRestoreSource, Snapshot, SnapshotStatus};
 use quorate_rds_agent::ReconcileError;
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::member_state::LocalMemberState;
 
-impl LocalMember {
+impl LocalMemberState {
     /// Imports a DB instance's snapshot into the volume. Waits while the snapshot is still being taken. An attempt that is cut
     /// short begins again.
     pub(super) async fn import_snapshot(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         id: &str,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         self.report_state(
             assignment,
             AuroraEngineState::Starting,
@@ -33,7 +33,7 @@ impl LocalMember {
             .map(|it| (it.record.status, it.record.object))
         {
             Some((SnapshotStatus::Available, Some(object))) => object,
-            Some((SnapshotStatus::Creating, _)) => return Ok(ReconcileOutcome::Waiting),
+            Some((SnapshotStatus::Creating, _)) => return Ok(MemberReconcileOutcome::Waiting),
             _ => {
                 return Err(ReconcileError::Configuration(format!(
                     "snapshot {id} of its source is not available: create the cluster again"
@@ -41,7 +41,7 @@ impl LocalMember {
             }
         };
         empty(&self.paths.data()).map_err(EngineError::io("empty the volume"))?;
-        let restore = InstanceRestore {
+        let restore = InstanceRestoreSource {
             snapshot: id.to_owned(),
             object,
             log: None,
@@ -52,7 +52,7 @@ impl LocalMember {
             assignment.engine().prepare_snapshot(self, assignment),
         )
         .await?;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 }
 

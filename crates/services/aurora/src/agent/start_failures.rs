@@ -7,13 +7,13 @@ use tokio::time::Instant;
 use quorate_rds::clusters::transitions;
 use quorate_rds_agent::ReconcileError;
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::member_state::LocalMemberState;
 
 /// How long an engine may fail to start before its member is marked as failed. A full disk or a port in use may be temporary.
 const FAILED_AFTER: Duration = Duration::from_secs(30);
 
-impl LocalMember {
+impl LocalMemberState {
     /// Records a failed step. The member is reported as failed once all retries have failed for a while.
     pub(super) async fn note_failure(&mut self, error: &ReconcileError) {
         let is_its_own = matches!(
@@ -35,7 +35,7 @@ impl LocalMember {
     }
 
     async fn say_failed(&self, why: &str) -> Result<(), ReconcileError> {
-        let assignment = MemberAssignment::at(&self.host.base.catalog, &self.resource_id);
+        let assignment = MemberCatalogSnapshot::at(&self.host.base.catalog, &self.resource_id);
         let Some(assignment) = assignment? else {
             return Ok(());
         };

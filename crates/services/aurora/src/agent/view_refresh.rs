@@ -10,9 +10,9 @@ use tokio::time::Instant;
 use quorate_rds::clusters::model::{Cluster, VolumeRecord};
 use quorate_rds_agent::ReconcileError;
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::engine::ServerHandle;
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::engine::ServerProcessHandle;
+use crate::agent::member_state::LocalMemberState;
 use crate::mount_protocol::ReaderMountCommand;
 
 /// The growth of a reader's locally written pages (its overlay) at which it switches to a newer snapshot (view) of the volume.
@@ -25,7 +25,7 @@ const MOVE_EVERY: Duration = Duration::from_secs(30);
 const STUCK_AFTER: Duration = Duration::from_secs(300);
 
 /// The state of an Aurora reader's periodic switches to newer snapshots (views) of the volume.
-pub(super) struct ReaderViewRefresh {
+pub(super) struct ViewRefreshState {
     under_way: JoinSet<Result<(), ReconcileError>>,
     tried: Instant,
     moved: Instant,
@@ -34,9 +34,9 @@ pub(super) struct ReaderViewRefresh {
     least_bytes: u64,
 }
 
-impl ReaderViewRefresh {
-    pub(super) fn new() -> ReaderViewRefresh {
-        ReaderViewRefresh {
+impl ViewRefreshState {
+    pub(super) fn new() -> ViewRefreshState {
+        ViewRefreshState {
             under_way: JoinSet::new(),
             tried: Instant::now(),
             moved: Instant::now(),
@@ -62,8 +62,8 @@ impl ReaderViewRefresh {
     }
 }
 
-impl LocalMember {
-    fn moving(&self) -> Option<&ReaderViewRefresh> {
+impl LocalMemberState {
+    fn moving(&self) -> Option<&ViewRefreshState> {
         self.mount.as_ref()?.moving.as_ref()
     }
 
@@ -79,8 +79,8 @@ impl LocalMember {
     /// Starts switching the reader to a newer snapshot (view) of the volume in the background, if that is due.
     pub(super) fn refresh_view_if_due(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
         writer: SocketAddr,
     ) -> Result<(), ReconcileError> {
         let layout = self.layout(assignment)?;

@@ -6,7 +6,7 @@ use quorate_base::NodeId;
 use quorate_control::{CatalogError, NodeRecord, View};
 use quorate_rds::clusters::model::{ProtectionGroup, VolumeRecord};
 use quorate_volume::protocol::{GroupIndex, GroupMembership, VolumeId};
-use quorate_volume::{GroupLayout, SegmentLocation, VolumeLayout};
+use quorate_volume::{GroupLayout, SegmentNodeAddress, VolumeLayout};
 
 use crate::volume_format::common_format;
 
@@ -25,7 +25,7 @@ pub(super) fn layout_of(
         };
         addresses.insert(node.clone(), known.record.address);
     }
-    let place = |node: &NodeId| SegmentLocation {
+    let place = |node: &NodeId| SegmentNodeAddress {
         address: addresses[node],
         node: node.clone(),
     };

@@ -59,7 +59,7 @@ fn stuck(status: &VolumeStatus) -> Option<GroupIndex> {
 mod tests {
     use super::*;
     use quorate_volume::protocol::{MembershipEpoch, VolumeEpoch};
-    use quorate_volume::{GroupStatus, SegmentCopyStatus};
+    use quorate_volume::{SegmentCopyStatus, WriterGroupStatus};
 
     /// A test volume status whose second protection group has these segment complete LSNs (SCLs). The group is complete up to the
     /// fourth highest.
@@ -67,7 +67,7 @@ mod tests {
         let group = |index: u32, scls: [u64; 6]| {
             let mut sorted = scls;
             sorted.sort_unstable();
-            GroupStatus {
+            WriterGroupStatus {
                 group: GroupIndex(index),
                 membership: MembershipEpoch(1),
                 filled: false,

@@ -2,21 +2,24 @@
 
 use std::path::Path;
 
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_engines::EngineError;
 use quorate_mysql::UNREPEATABLE;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
 use quorate_rds::clusters::transitions;
-use quorate_rds::model::{EventCategory, ParameterApplyState};
+use quorate_rds::model::{EngineParameterStatus, EventCategory};
 use quorate_rds_agent::ReconcileError;
 use tokio::time::Instant;
 
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::engine::{EngineRole, ServerHandle};
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::engine::{EngineRole, ServerProcessHandle};
+use crate::agent::member_state::LocalMemberState;
 
 /// Updates the objects that an earlier release created in the engine. If that fails, the engine serves as before.
-pub(super) async fn update_internal_objects(assignment: &MemberAssignment, server: &ServerHandle) {
+pub(super) async fn update_internal_objects(
+    assignment: &MemberCatalogSnapshot,
+    server: &ServerProcessHandle,
+) {
     if let Err(error) = server
         .cluster
         .keep_up(&assignment.cluster().settings.master_username)
@@ -26,10 +29,10 @@ pub(super) async fn update_internal_objects(assignment: &MemberAssignment, serve
     }
 }
 
-impl LocalMember {
+impl LocalMemberState {
     pub(super) async fn start_writer(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         self.settle_upgrade(assignment).await?;
         if assignment.cluster().holds_files_of_source() {
@@ -43,7 +46,7 @@ impl LocalMember {
     /// Creates any missing database accounts, then records in the catalog that the engine is serving, which opens the endpoints.
     pub(super) async fn begin_to_serve(
         &mut self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         let Some(server) = self.server() else {
             return Ok(());
@@ -81,8 +84,8 @@ impl LocalMember {
 
     pub(super) async fn open_endpoints(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<(), ReconcileError> {
         let settings = &assignment.cluster().settings;
         let is_first = assignment.cluster().credentials_applied.is_none();
@@ -117,19 +120,19 @@ impl LocalMember {
     /// Runs one periodic supervision pass over a running writer.
     pub(super) async fn supervise_writer(
         &mut self,
-        assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let Some(server) = self.server() else {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         };
         if self.is_promoted(assignment) {
             return self
                 .promote_replica(assignment, &server)
                 .await
-                .map(|()| ReconcileOutcome::Done);
+                .map(|()| MemberReconcileOutcome::Done);
         }
         if self.keep_demotion(assignment, &server).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         let is_promoting = assignment
             .cluster()
@@ -147,7 +150,7 @@ impl LocalMember {
             && following.paused
             && self.stops_for_higher_limits(assignment, &server).await?
         {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         let (lag_ms, trouble) = following.map_or((None, None), |f| (f.lag_ms, f.trouble));
         let detail = self.storage_trouble().or(trouble);
@@ -160,14 +163,14 @@ impl LocalMember {
             detail,
         });
         if self.keep_version(assignment).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if self.keep_upgrade(assignment, &server).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         self.keep_statistics(assignment, &server).await?;
         if self.crash_on_order().await || self.keep_password(assignment, &server).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         self.keep_readers_equal(assignment, &server).await?;
         server.cluster.keep_logs().await?;
@@ -184,8 +187,8 @@ impl LocalMember {
     /// Has the readers restart once the writer has logged a nondeterministic statement.
     async fn keep_readers_equal(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<(), ReconcileError> {
         self.has_unrepeatable |= server.cluster.has_logged_unrepeatable().await?;
         if !self.has_unrepeatable {
@@ -207,7 +210,10 @@ impl LocalMember {
     }
 
     /// Writes the running engine's version to the cluster's record, if the host had another version than the recorded one.
-    async fn keep_version(&self, assignment: &MemberAssignment) -> Result<bool, ReconcileError> {
+    async fn keep_version(
+        &self,
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<bool, ReconcileError> {
         let recorded = &assignment.cluster().settings.engine_version;
         let taken = self.engine.as_ref().map(|engine| &engine.version);
         let Some((taken, runs)) = taken.and_then(|t| Some((t, t.correction(recorded)?))) else {
@@ -231,8 +237,8 @@ impl LocalMember {
     /// Applies a master password that was asked for, once. A replica cluster keeps its source's.
     async fn keep_password(
         &self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
     ) -> Result<bool, ReconcileError> {
         let settings = &assignment.cluster().settings;
         let fingerprint = settings.master_verifier.fingerprint();
@@ -257,9 +263,9 @@ impl LocalMember {
     /// Applies the requested parameters to the engine, and reports those in effect.
     pub(super) async fn keep_parameters(
         &mut self,
-        assignment: &MemberAssignment,
-        server: &ServerHandle,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+        assignment: &MemberCatalogSnapshot,
+        server: &ServerProcessHandle,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let digest = assignment.parameters()?.digest;
         let members = assignment.reported_members();
         let engine = self.engine.as_ref();
@@ -279,10 +285,10 @@ impl LocalMember {
         server.sql.keep_password_users().await?;
         let taken = server.sql.settings_taken().await?;
         let applied =
-            ParameterApplyState::of(digest, taken, Some(&assignment.groups()), &self.withheld);
+            EngineParameterStatus::of(digest, taken, Some(&assignment.groups()), &self.withheld);
         let before = &assignment.member().parameters_applied;
         if *before == applied {
-            return Ok(ReconcileOutcome::Steady);
+            return Ok(MemberReconcileOutcome::Steady);
         }
         let news = applied
             .change_event_message(before)
@@ -295,7 +301,7 @@ impl LocalMember {
                 transitions::parameters_taken(cluster, at, &applied)
             })
             .await?;
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 }
 

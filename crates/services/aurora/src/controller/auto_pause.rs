@@ -1,13 +1,13 @@
 //! Plans the pausing of Aurora Serverless members.
 
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 use quorate_rds::blue_green::BlueGreenDeployment;
 use quorate_rds::clusters::backup::is_archived_asleep;
 use quorate_rds::clusters::model::{Cluster, ClusterMember};
 use quorate_rds::model::EventCategory;
 
 use crate::controller::AuroraControllerInputs;
-use crate::controller::cluster::{EventDraft, change};
+use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::restore::is_read;
 use crate::decide::auto_pause::{AutoPauseInputs, decide_pauses};
 
@@ -29,7 +29,7 @@ fn is_archiving_overdue(world: &AuroraControllerInputs, cluster: &Cluster) -> bo
 pub(super) fn plan_pauses(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let id = &stored.record.resource_id;
     cluster.settings.scaling?;
@@ -68,7 +68,7 @@ pub(super) fn plan_pauses(
         cluster.members[*name].pause.is_some() && member.pause.is_none() && record.runs(member)
     });
     let events = Vec::from_iter(resumed.map(|(name, _)| {
-        EventDraft::member(
+        PendingClusterEvent::member(
             name,
             "Successfully resumed the DB instance.",
             EventCategory::Notification,

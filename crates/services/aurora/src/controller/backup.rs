@@ -6,20 +6,20 @@ use rand::RngExt;
 
 use quorate_backup::{BASE_PAUSE_MS, BaseBackup, decide_expiry, is_base_due, retention_start};
 use quorate_base::UnixMillis;
-use quorate_control::{PlannedChange, StoredRecord, Txn};
-use quorate_rds::clusters::backup::{ArchiverDecision, bases_of, decide_archiver};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
+use quorate_rds::clusters::backup::{ArchiverAssignmentStep, bases_of, decide_archiver};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterBackup, ClusterSnapshot, ClusterStatus, VolumeCopyAttempt,
+    Cluster, ClusterContinuousBackup, ClusterSnapshot, ClusterStatus, VolumeCopyAttempt,
 };
 use quorate_rds::events::snapshot_event;
-use quorate_rds::model::{DesiredState, EventCategory, SnapshotStatus, resource_id};
+use quorate_rds::model::{DesiredInstanceState, EventCategory, SnapshotStatus, resource_id};
 use quorate_volume::protocol::Lsn;
 
 use crate::controller::AuroraControllerInputs;
 use crate::controller::snapshot::readers_of;
 use crate::controller::trial_restore::plan_trial;
 use crate::decide::trial_restore::is_trusted;
-use crate::decide::volume_copy::{VolumeReadMethod, decide_reading};
+use crate::decide::volume_copy::{ConsistentReadStrategy, decide_reading};
 
 const DAY_MS: u64 = 86_400_000;
 /// How long a cluster's first automated snapshot waits for a DB instance. A clone usually gets one at once, and its writer would
@@ -30,7 +30,7 @@ const INSTANCE_WAIT_MS: u64 = 20_000;
 pub(crate) fn plan_backup(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let Some(backup) = world.backup_of(&cluster.resource_id) else {
         return plan_record(world, stored);
@@ -45,7 +45,7 @@ pub(crate) fn plan_backup(
 /// Whether a cluster's log should be archived for automated backups.
 pub(super) fn is_wanted(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
     world.aurora.backs_up
-        && cluster.desired != DesiredState::Deleted
+        && cluster.desired != DesiredInstanceState::Deleted
         && cluster.created
         && cluster.restore.is_none()
 }
@@ -53,10 +53,13 @@ pub(super) fn is_wanted(world: &AuroraControllerInputs, cluster: &Cluster) -> bo
 fn plan_record(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
-    is_wanted(world, &stored.record).then(|| PlannedChange {
+) -> Option<PlannedCatalogChange> {
+    is_wanted(world, &stored.record).then(|| PlannedCatalogChange {
         txn: Txn::new()
-            .insert(&stored.record.resource_id, &ClusterBackup::default())
+            .insert(
+                &stored.record.resource_id,
+                &ClusterContinuousBackup::default(),
+            )
             .require(stored),
         what: format!("cluster {}: continuous backup starts", stored.id),
     })
@@ -65,8 +68,8 @@ fn plan_record(
 fn plan_archiver(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-    backup: &StoredRecord<ClusterBackup>,
-) -> Option<PlannedChange> {
+    backup: &StoredRecord<ClusterContinuousBackup>,
+) -> Option<PlannedCatalogChange> {
     let archiver = backup.record.archiver.as_ref();
     let decision = decide_archiver(
         archiver,
@@ -76,9 +79,9 @@ fn plan_archiver(
         world.now,
     );
     let (next, what) = match decision {
-        ArchiverDecision::Wait => return None,
-        ArchiverDecision::Over(why) => (archiver?.failed(why.clone(), world.now), why),
-        ArchiverDecision::Begin { node, number } => {
+        ArchiverAssignmentStep::Wait => return None,
+        ArchiverAssignmentStep::Over(why) => (archiver?.failed(why.clone(), world.now), why),
+        ArchiverAssignmentStep::Begin { node, number } => {
             let what = format!("attempt {number} on {node}");
             let next = VolumeCopyAttempt {
                 number,
@@ -93,11 +96,11 @@ fn plan_archiver(
             (next, what)
         }
     };
-    let record = ClusterBackup {
+    let record = ClusterContinuousBackup {
         archiver: Some(next),
         ..backup.record.clone()
     };
-    Some(PlannedChange {
+    Some(PlannedCatalogChange {
         txn: Txn::new().replace(backup, &record).require(stored),
         what: format!("cluster {}: archiving its log: {what}", stored.id),
     })
@@ -122,8 +125,8 @@ pub(super) fn bases(world: &AuroraControllerInputs, resource_id: &str) -> Vec<Ba
 fn plan_base(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-    backup: &StoredRecord<ClusterBackup>,
-) -> Option<PlannedChange> {
+    backup: &StoredRecord<ClusterContinuousBackup>,
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let is_free =
         cluster.status == ClusterStatus::Available && !world.is_snapshotted(&cluster.resource_id);
@@ -138,7 +141,7 @@ fn plan_base(
     bases.retain(|base| is_trusted(&backup.record, base));
     let window = &cluster.settings.backup_window;
     let is_due = match decide_reading(cluster) {
-        VolumeReadMethod::BesideWriter => is_base_due(
+        ConsistentReadStrategy::BesideWriter => is_base_due(
             &backup.record.chains,
             &bases,
             began.max(),
@@ -146,12 +149,12 @@ fn plan_base(
             world.now,
         ),
         // Without a writer the data does not change, so one snapshot is enough.
-        VolumeReadMethod::AtOwnEpoch => {
+        ConsistentReadStrategy::AtOwnEpoch => {
             world.now.millis_since(cluster.created_at) >= INSTANCE_WAIT_MS
                 && began
                     .all(|(at, is_failed)| is_failed && world.now.millis_since(at) >= BASE_PAUSE_MS)
         }
-        VolumeReadMethod::NotYet => false,
+        ConsistentReadStrategy::NotYet => false,
     };
     if !is_due {
         return None;
@@ -166,7 +169,7 @@ fn plan_base(
         .put(&event_id, &event)
         .require(stored);
     let what = format!("cluster {}: {id} is requested", stored.id);
-    Some(PlannedChange { txn, what })
+    Some(PlannedCatalogChange { txn, what })
 }
 
 pub(super) fn base(cluster: &Cluster, id: &str, now: UnixMillis) -> ClusterSnapshot {
@@ -210,7 +213,7 @@ fn is_restored_from(world: &AuroraControllerInputs, resource_id: &str) -> bool {
     let is_own = |id: &str| automated(world, resource_id).any(|snapshot| snapshot.id == id);
     world.clusters.iter().any(|other| {
         let is_over = other.record.status == ClusterStatus::IncompatibleRestore
-            || other.record.desired == DesiredState::Deleted;
+            || other.record.desired == DesiredInstanceState::Deleted;
         let restore = other.record.restore.as_ref().filter(|_| !is_over);
         restore.is_some_and(|restore| {
             restore.source_backup() == Some(resource_id)
@@ -222,10 +225,10 @@ fn is_restored_from(world: &AuroraControllerInputs, resource_id: &str) -> bool {
 fn plan_expiry(
     world: &AuroraControllerInputs,
     cluster: &Cluster,
-    backup: &StoredRecord<ClusterBackup>,
-) -> Option<PlannedChange> {
+    backup: &StoredRecord<ClusterContinuousBackup>,
+) -> Option<PlannedCatalogChange> {
     let id = &cluster.resource_id;
-    if cluster.desired == DesiredState::Deleted {
+    if cluster.desired == DesiredInstanceState::Deleted {
         return plan_end_of_base(world, id);
     }
     if is_restored_from(world, id) || backup.record.trials.running.is_some() {
@@ -272,7 +275,7 @@ fn plan_expiry(
         txn = txn.replace(snapshot, &deleting(&snapshot.record));
     }
     let what = format!("cluster {}: removing old backups: {:?}", id, expired.bases);
-    Some(PlannedChange { txn, what })
+    Some(PlannedCatalogChange { txn, what })
 }
 
 fn deleting(snapshot: &ClusterSnapshot) -> ClusterSnapshot {
@@ -283,10 +286,13 @@ fn deleting(snapshot: &ClusterSnapshot) -> ClusterSnapshot {
 }
 
 /// Cancels a base snapshot in progress, so that the cluster's deletion does not wait for it.
-fn plan_end_of_base(world: &AuroraControllerInputs, resource_id: &str) -> Option<PlannedChange> {
+fn plan_end_of_base(
+    world: &AuroraControllerInputs,
+    resource_id: &str,
+) -> Option<PlannedCatalogChange> {
     let mut taken = automated(world, resource_id);
     let taken = taken.find(|s| s.record.status == SnapshotStatus::Creating)?;
-    Some(PlannedChange {
+    Some(PlannedCatalogChange {
         txn: Txn::new().replace(taken, &deleting(&taken.record)),
         what: format!("snapshot {}: its cluster is deleted", taken.id),
     })
@@ -295,8 +301,8 @@ fn plan_end_of_base(world: &AuroraControllerInputs, resource_id: &str) -> Option
 /// Plans the next step for the automated backups of a deleted cluster: they are deleted too.
 pub(crate) fn plan_backup_removal(
     world: &AuroraControllerInputs,
-    backup: &StoredRecord<ClusterBackup>,
-) -> Option<PlannedChange> {
+    backup: &StoredRecord<ClusterContinuousBackup>,
+) -> Option<PlannedCatalogChange> {
     let id = &backup.id;
     if world.cluster_of(id).is_some() || is_restored_from(world, id) {
         return None;
@@ -323,9 +329,9 @@ pub(crate) fn plan_backup_removal(
                 txn.replace(snapshot, &deleting(&snapshot.record))
             });
         let what = format!("volume {id}: removing its automated backups");
-        return Some(PlannedChange { txn, what });
+        return Some(PlannedCatalogChange { txn, what });
     }
-    (left.is_empty() && record.going.is_empty()).then(|| PlannedChange {
+    (left.is_empty() && record.going.is_empty()).then(|| PlannedCatalogChange {
         txn: Txn::new().remove(backup),
         what: format!("volume {id}: its automated backups were removed"),
     })

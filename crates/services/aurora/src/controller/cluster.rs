@@ -1,25 +1,25 @@
 //! Plans the Aurora controller's next change to a cluster's catalog record.
 
-use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use quorate_rds::clusters::model::{Cluster, VolumeRecord};
 use quorate_rds::clusters::transitions;
 use quorate_rds::events::{cluster_event, instance_event};
-use quorate_rds::model::{DesiredState, EventCategory};
+use quorate_rds::model::{DesiredInstanceState, EventCategory};
 
 use crate::controller::AuroraControllerInputs;
 use crate::controller::volume::plan_creation;
 use crate::controller::{auto_pause, member, modify, restore, snapshot, status, upgrade, writer};
 
 /// An event to emit for a change of the cluster or of one of its members.
-pub(super) struct EventDraft<'a> {
+pub(super) struct PendingClusterEvent<'a> {
     pub(super) member: Option<&'a str>,
     pub(super) message: &'a str,
     pub(super) category: EventCategory,
 }
 
-impl<'a> EventDraft<'a> {
-    pub(super) fn cluster(message: &'a str, category: EventCategory) -> EventDraft<'a> {
-        EventDraft {
+impl<'a> PendingClusterEvent<'a> {
+    pub(super) fn cluster(message: &'a str, category: EventCategory) -> PendingClusterEvent<'a> {
+        PendingClusterEvent {
             member: None,
             message,
             category,
@@ -30,8 +30,8 @@ impl<'a> EventDraft<'a> {
         member: &'a str,
         message: &'a str,
         category: EventCategory,
-    ) -> EventDraft<'a> {
-        EventDraft {
+    ) -> PendingClusterEvent<'a> {
+        PendingClusterEvent {
             member: Some(member),
             message,
             category,
@@ -43,8 +43,8 @@ impl<'a> EventDraft<'a> {
 pub(crate) fn plan_cluster(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
-    if stored.record.desired == DesiredState::Deleted && stored.record.members.is_empty() {
+) -> Option<PlannedCatalogChange> {
+    if stored.record.desired == DesiredInstanceState::Deleted && stored.record.members.is_empty() {
         let is_read = restore::is_read(world, &stored.record);
         return (!is_read).then(|| plan_removal(world, stored));
     }
@@ -69,10 +69,10 @@ pub(super) fn change(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
     record: &Cluster,
-    events: &[EventDraft<'_>],
+    events: &[PendingClusterEvent<'_>],
     what: &str,
-) -> PlannedChange {
-    PlannedChange {
+) -> PlannedCatalogChange {
+    PlannedCatalogChange {
         txn: add_event(
             world,
             &stored.id,
@@ -88,7 +88,7 @@ pub(super) fn add_event(
     world: &AuroraControllerInputs,
     cluster: &str,
     txn: Txn,
-    events: &[EventDraft<'_>],
+    events: &[PendingClusterEvent<'_>],
 ) -> Txn {
     events.iter().fold(txn, |txn, events| {
         let owner = &world.config.owner;
@@ -104,10 +104,13 @@ pub(super) fn add_event(
 
 /// Removes a deleted cluster with its endpoints and its volume once it has no members. Nodes drop the segments of volumes that
 /// are not in the catalog.
-fn plan_removal(world: &AuroraControllerInputs, stored: &StoredRecord<Cluster>) -> PlannedChange {
+fn plan_removal(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> PlannedCatalogChange {
     let txn = transitions::removal(stored).discard::<VolumeRecord>(&stored.record.resource_id);
-    let event = EventDraft::cluster("DB cluster deleted", EventCategory::Deletion);
-    PlannedChange {
+    let event = PendingClusterEvent::cluster("DB cluster deleted", EventCategory::Deletion);
+    PlannedCatalogChange {
         txn: add_event(world, &stored.id, txn, &[event]),
         what: format!("cluster {}: removed", stored.id),
     }

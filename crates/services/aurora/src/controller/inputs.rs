@@ -4,9 +4,10 @@ use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
 use quorate_base::NodeId;
-use quorate_control::{CatalogError, CatalogTableCache, NodeRoster, StoredRecord, View};
+use quorate_control::{CatalogError, DecodedTableCache, NodeRoster, StoredRecord, View};
 use quorate_rds::clusters::model::{
-    AuroraMemberReport, Cluster, ClusterBackup, ClusterSnapshot, VolumeRecord, VolumeReport,
+    AuroraMemberReport, Cluster, ClusterContinuousBackup, ClusterSnapshot, VolumeRecord,
+    VolumeReport,
 };
 use quorate_rds::controller::{ControllerConfig, ControllerInputs as Databases};
 use quorate_rds::model::SnapshotStatus;
@@ -20,10 +21,10 @@ pub(crate) struct AuroraControllerInputs {
     /// The records other than volumes, snapshots and backups: clusters share nodes, ports and names with DB instances.
     databases: Databases,
     pub(crate) aurora: AuroraControllerConfig,
-    pub(crate) snapshots: Arc<CatalogTableCache<ClusterSnapshot>>,
-    pub(crate) backups: Arc<CatalogTableCache<ClusterBackup>>,
+    pub(crate) snapshots: Arc<DecodedTableCache<ClusterSnapshot>>,
+    pub(crate) backups: Arc<DecodedTableCache<ClusterContinuousBackup>>,
     /// The volumes, by the resource id of their cluster.
-    pub(crate) volumes: Arc<CatalogTableCache<VolumeRecord>>,
+    pub(crate) volumes: Arc<DecodedTableCache<VolumeRecord>>,
     /// The newest format of volumes that every node reads.
     pub(crate) volume_format: u32,
     /// The nodes with their segment counts. It is computed once for each catalog snapshot, because it covers all volumes and each
@@ -69,7 +70,10 @@ impl AuroraControllerInputs {
     }
 
     /// The automated backups of the cluster with this resource id.
-    pub(crate) fn backup_of(&self, resource_id: &str) -> Option<&StoredRecord<ClusterBackup>> {
+    pub(crate) fn backup_of(
+        &self,
+        resource_id: &str,
+    ) -> Option<&StoredRecord<ClusterContinuousBackup>> {
         self.backups.get(resource_id)
     }
 

@@ -1,21 +1,23 @@
 //! Plans the placement of a cluster's instances on nodes, and their removal.
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
-use quorate_control::{PlannedChange, StoredRecord};
-use quorate_rds::clusters::model::{Cluster, ClusterMember, MemberDesiredState, MemberNameRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
+use quorate_rds::clusters::model::{
+    Cluster, ClusterMember, MemberDesiredState, MemberIdentifierIndex,
+};
 use quorate_rds::clusters::transitions::{self, set_state};
 use quorate_rds::decide::placement::{PlacementCandidate, decide_placement};
-use quorate_rds::model::{DesiredState, EventCategory, MemberState};
+use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, EventCategory};
 
 use crate::controller::AuroraControllerInputs;
-use crate::controller::cluster::{EventDraft, add_event, change};
+use crate::controller::cluster::{PendingClusterEvent, add_event, change};
 
 /// Takes Aurora members on unresponsive nodes out of the endpoints, by marking them as `Building`. Their agents report `Running`
 /// again when the nodes are back.
 pub(super) fn plan_unresponsive_members(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
     let mut silent = Vec::new();
     for (id, member) in &mut record.members {
@@ -23,8 +25,8 @@ pub(super) fn plan_unresponsive_members(
             .node
             .as_ref()
             .is_some_and(|n| !world.roster.is_alive(n));
-        if away && member.state == MemberState::Running {
-            set_state(member, MemberState::Building, world.now);
+        if away && member.state == CopyLifecycleState::Running {
+            set_state(member, CopyLifecycleState::Building, world.now);
             silent.push(id.as_str());
         }
     }
@@ -40,7 +42,7 @@ pub(super) fn plan_unresponsive_members(
 pub(super) fn plan_departure(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let gone = |(id, member): &(&String, &ClusterMember)| match &member.node {
         // A deleted member without a node has already been cleaned up, so remove it even if other members were added since.
@@ -62,13 +64,13 @@ pub(super) fn plan_departure(
         record.failover = None;
         record.epoch = cluster.epoch.next();
     }
-    let txn = transitions::change(stored, &record).discard::<MemberNameRecord>(id);
-    let events = [EventDraft::member(
+    let txn = transitions::change(stored, &record).discard::<MemberIdentifierIndex>(id);
+    let events = [PendingClusterEvent::member(
         id,
         "DB instance deleted",
         EventCategory::Deletion,
     )];
-    Some(PlannedChange {
+    Some(PlannedCatalogChange {
         txn: add_event(world, &stored.id, txn, &events),
         what: format!("cluster {}: {id} is gone", stored.id),
     })
@@ -78,9 +80,9 @@ pub(super) fn plan_departure(
 pub(super) fn plan_placement(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
-    if cluster.desired != DesiredState::Running {
+    if cluster.desired != DesiredInstanceState::Running {
         return None;
     }
     let wanted = |member: &ClusterMember| member.desired == MemberDesiredState::Running;
@@ -113,7 +115,7 @@ pub(super) fn place(member: &mut ClusterMember, node: NodeId, now: UnixMillis) {
     member.following = None;
     // Use the time in seconds as the incarnation number, so that no earlier incarnation on this node has the same.
     member.incarnation = u32::try_from(now.0 / 1_000).unwrap_or(u32::MAX);
-    member.state = MemberState::Placed;
+    member.state = CopyLifecycleState::Placed;
     member.since = now;
 }
 

@@ -1,23 +1,25 @@
 //! Applies an Aurora cluster's pending modifications once they are due.
 
 use quorate_base::is_within_window;
-use quorate_control::{EndpointAddress, PlannedChange, StoredRecord, Txn};
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesiredState, MemberOperation};
+use quorate_control::{EndpointAddress, PlannedCatalogChange, StoredRecord, Txn};
+use quorate_rds::clusters::model::{
+    Cluster, ClusterStatus, MemberDesiredState, QueuedMemberOperation,
+};
 use quorate_rds::clusters::transitions::{move_endpoint, writer_endpoint_id};
-use quorate_rds::model::{DesiredState, EventCategory, InstanceStatus};
+use quorate_rds::model::{DesiredInstanceState, EventCategory, InstanceStatus};
 use quorate_rds::offerings::is_minor_upgrade;
 
 use crate::controller::AuroraControllerInputs;
-use crate::controller::cluster::{EventDraft, change};
+use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::rename::{rename_cluster, rename_member};
 
 /// Plans the next step of applying a cluster's pending modifications.
 pub(super) fn plan_modification(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
-    if cluster.desired == DesiredState::Deleted {
+    if cluster.desired == DesiredInstanceState::Deleted {
         return None;
     }
     let due = cluster.pending.apply_now
@@ -36,12 +38,12 @@ pub(super) fn plan_modification(
 fn take_password(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
     let verifier = record.pending.master_verifier.take()?;
     record.ask_password(verifier);
     settle_pending(&mut record);
-    if record.desired == DesiredState::Running {
+    if record.desired == DesiredInstanceState::Running {
         record.status = ClusterStatus::ResettingMasterCredentials;
     }
     Some(change(world, stored, &record, &[], "new master password"))
@@ -50,7 +52,7 @@ fn take_password(
 fn take_token_logins(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
     record.settings.iam_authentication = record.pending.iam_authentication.take()?;
     settle_pending(&mut record);
@@ -67,11 +69,11 @@ fn take_token_logins(
 fn take_minor_version(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     use ClusterStatus::{Available, Modifying, Renaming, Upgrading};
     let cluster = &stored.record;
     let is_able = matches!(cluster.status, Available | Modifying | Renaming | Upgrading)
-        && cluster.desired == DesiredState::Running
+        && cluster.desired == DesiredInstanceState::Running
         && cluster.upgrades.present.is_none();
     let mut record = cluster.clone();
     let to = record.pending.minor_version.take_if(|_| is_able)?;
@@ -87,19 +89,22 @@ fn take_minor_version(
     record.status = Upgrading;
     let members = record.members.values_mut();
     for member in members.filter(|m| m.desired == MemberDesiredState::Running) {
-        member.order = Some(MemberOperation::Reboot);
+        member.order = Some(QueuedMemberOperation::Reboot);
         if member.status == InstanceStatus::Available {
             member.status = InstanceStatus::Upgrading;
         }
     }
-    let events = [EventDraft::cluster(&message, EventCategory::Maintenance)];
+    let events = [PendingClusterEvent::cluster(
+        &message,
+        EventCategory::Maintenance,
+    )];
     Some(change(world, stored, &record, &events, &message))
 }
 
 fn take_port(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
     let at = record.pending.endpoint.take()?;
     let others = std::mem::take(&mut record.pending.other_endpoints);
@@ -119,7 +124,10 @@ fn take_port(
     let Some(txn) = world.ports.claim(plan.txn, at, &endpoint) else {
         // Another endpoint has taken this address since the request.
         let message = format!("The DB cluster keeps its port: {} is in use", at.port);
-        let events = [EventDraft::cluster(&message, EventCategory::Notification)];
+        let events = [PendingClusterEvent::cluster(
+            &message,
+            EventCategory::Notification,
+        )];
         return Some(change(world, stored, &kept, &events, "the port is in use"));
     };
     plan.txn = others.into_iter().try_fold(txn, claim)?;
@@ -144,7 +152,7 @@ fn settle_pending(record: &mut Cluster) {
 fn take_member_changes(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let due = cluster.members.iter().find(|(_, member)| {
         member.desired == MemberDesiredState::Running
@@ -161,10 +169,10 @@ fn take_member_changes(
     let pending = std::mem::take(&mut changed.pending);
     changed.class = pending.class?;
     // A class change always needs a restart, even if the parameters stay the same.
-    changed.order = Some(MemberOperation::Reboot);
+    changed.order = Some(QueuedMemberOperation::Reboot);
     changed.status = InstanceStatus::Modifying;
     let message = "Applying modification to the DB instance";
-    let events = [EventDraft::member(
+    let events = [PendingClusterEvent::member(
         id,
         message,
         EventCategory::ConfigurationChange,

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_base::Revision;
 use quorate_control::{
-    CatalogError, ChangedKeys, Controller, NodeRoster, PlannedChange, View, key_of,
+    CatalogError, ChangedKeys, Controller, NodeRoster, PlannedCatalogChange, View, key_of,
 };
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus, VolumeRecord};
 use quorate_rds::controller::ControllerConfig;
@@ -55,7 +55,7 @@ impl Controller for AuroraController {
         &mut self,
         view: &View,
         roster: NodeRoster,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let is_unchanged = std::mem::replace(&mut self.seen, view.revision()) == self.seen;
         if self.all_due <= Instant::now() {
             self.all_due = Instant::now() + IDLE_POLL_EVERY;
@@ -109,7 +109,7 @@ impl Controller for AuroraController {
         view: &View,
         roster: NodeRoster,
         changed: &ChangedKeys,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let world = &AuroraControllerInputs::poll(view, roster, &self.config, &self.aurora)?;
         Ok(world
             .clusters

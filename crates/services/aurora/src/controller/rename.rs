@@ -1,19 +1,19 @@
 //! Renames clusters and members: the record and everything that names it change in one transaction. Files on disk are named by
 //! resource id, and do not move.
 
-use quorate_control::{PlannedChange, StoredRecord};
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberNameRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberIdentifierIndex};
 use quorate_rds::clusters::transitions;
 use quorate_rds::model::{EventCategory, Instance, InstanceStatus};
 
 use crate::controller::AuroraControllerInputs;
-use crate::controller::cluster::{EventDraft, add_event, change};
+use crate::controller::cluster::{PendingClusterEvent, add_event, change};
 
 pub(super) fn rename_cluster(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
     new_id: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let mut record = stored.record.clone();
     record.pending.new_id = None;
     record.pending.apply_now &= !record.pending.is_empty();
@@ -22,13 +22,19 @@ pub(super) fn rename_cluster(
     }
     if world.clusters.iter().any(|cluster| cluster.id == new_id) {
         let message = format!("The DB cluster keeps its name: {new_id} is in use");
-        let events = [EventDraft::cluster(&message, EventCategory::Notification)];
+        let events = [PendingClusterEvent::cluster(
+            &message,
+            EventCategory::Notification,
+        )];
         return change(world, stored, &record, &events, "not renamed");
     }
     let message = format!("Renamed DB cluster from {} to {new_id}", stored.id);
-    let events = [EventDraft::cluster(&message, EventCategory::Notification)];
+    let events = [PendingClusterEvent::cluster(
+        &message,
+        EventCategory::Notification,
+    )];
     let txn = transitions::renaming(stored, new_id, &record);
-    PlannedChange {
+    PlannedCatalogChange {
         txn: add_event(world, new_id, txn, &events),
         what: format!("cluster {}: renamed to {new_id}", stored.id),
     }
@@ -39,7 +45,7 @@ pub(super) fn rename_member(
     stored: &StoredRecord<Cluster>,
     id: &str,
     new_id: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let mut record = stored.record.clone();
     if let Some(member) = record.members.get_mut(id) {
         member.pending.new_id = None;
@@ -50,7 +56,7 @@ pub(super) fn rename_member(
     }
     if world.is_instance_id_taken(new_id) {
         let message = format!("The DB instance keeps its name: {new_id} is in use");
-        let events = [EventDraft::member(
+        let events = [PendingClusterEvent::member(
             id,
             &message,
             EventCategory::Notification,
@@ -58,20 +64,20 @@ pub(super) fn rename_member(
         return change(world, stored, &record, &events, "not renamed");
     }
     record.rename_member(id, new_id);
-    let name = MemberNameRecord {
+    let name = MemberIdentifierIndex {
         cluster: record.resource_id.clone(),
     };
     let message = format!("Renamed instance from {id} to {new_id}");
-    let events = [EventDraft::member(
+    let events = [PendingClusterEvent::member(
         new_id,
         &message,
         EventCategory::Notification,
     )];
     let txn = transitions::change(stored, &record)
-        .discard::<MemberNameRecord>(id)
+        .discard::<MemberIdentifierIndex>(id)
         .insert(new_id, &name)
         .require_absent::<Instance>(new_id);
-    PlannedChange {
+    PlannedCatalogChange {
         txn: add_event(world, &stored.id, txn, &events),
         what: format!("cluster {}: {id} renamed to {new_id}", stored.id),
     }

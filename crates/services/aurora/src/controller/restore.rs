@@ -1,15 +1,15 @@
 //! Plans the filling of a cluster's volume from a snapshot or from another cluster's volume.
 
-use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use quorate_rds::clusters::model::{Cluster, ClusterRestore, ClusterStatus, VolumeCopyAttempt};
 use quorate_rds::clusters::transitions;
-use quorate_rds::model::{DesiredState, EventCategory};
+use quorate_rds::model::{DesiredInstanceState, EventCategory};
 
 use crate::controller::AuroraControllerInputs;
-use crate::controller::cluster::{EventDraft, change};
+use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::snapshot::{open_reading, readers_of};
 use crate::decide::volume_copy::{
-    VolumeCopyDecision, VolumeCopyInputs, VolumeReadMethod, decide_reading, decide_transfer,
+    ConsistentReadStrategy, VolumeCopyDecision, VolumeCopyInputs, decide_reading, decide_transfer,
 };
 
 const NO_VOLUME: &str = "its volume could not be placed";
@@ -20,23 +20,23 @@ const NO_READING: &str = "the source DB cluster has no running writer";
 pub(super) fn plan_restore(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let restore = cluster
         .restore
         .as_ref()
         .filter(|_| !cluster.awaits_seed())?;
-    if cluster.desired != DesiredState::Running
+    if cluster.desired != DesiredInstanceState::Running
         || cluster.status == ClusterStatus::IncompatibleRestore
     {
         return None;
     }
     let source = restore.source_cluster().map(|id| world.cluster_of(id));
     let way = match source {
-        None => Ok(VolumeReadMethod::BesideWriter),
+        None => Ok(ConsistentReadStrategy::BesideWriter),
         Some(None) => Err(NO_SOURCE),
         Some(Some(source)) => match decide_reading(&source.record) {
-            VolumeReadMethod::NotYet => Err(NO_READING),
+            ConsistentReadStrategy::NotYet => Err(NO_READING),
             way => Ok(way),
         },
     };
@@ -62,7 +62,10 @@ pub(super) fn plan_restore(
             record.status = ClusterStatus::IncompatibleRestore;
             record.status_detail = Some(why.clone());
             let message = format!("The DB cluster could not be restored: {why}");
-            let events = [EventDraft::cluster(&message, EventCategory::Failure)];
+            let events = [PendingClusterEvent::cluster(
+                &message,
+                EventCategory::Failure,
+            )];
             Some(change(world, stored, &record, &events, &message))
         }
         VolumeCopyDecision::Begin { node, number } => {
@@ -78,7 +81,7 @@ pub(super) fn plan_restore(
                 percent: 0,
             };
             let txn = begin(world, stored, restore, attempt, way.ok()?)?;
-            Some(PlannedChange { txn, what })
+            Some(PlannedCatalogChange { txn, what })
         }
     }
 }
@@ -90,7 +93,7 @@ fn begin(
     stored: &StoredRecord<Cluster>,
     restore: &ClusterRestore,
     mut attempt: VolumeCopyAttempt,
-    way: VolumeReadMethod,
+    way: ConsistentReadStrategy,
 ) -> Option<Txn> {
     let mut txn = Txn::new();
     if let Some(source) = restore.source_cluster() {
@@ -120,7 +123,7 @@ pub(super) fn is_read(world: &AuroraControllerInputs, cluster: &Cluster) -> bool
     let mut restores = world.clusters.iter().filter_map(|other| {
         let restore = other.record.restore.as_ref()?;
         let fails = other.record.status == ClusterStatus::IncompatibleRestore;
-        let is_over = fails || other.record.desired == DesiredState::Deleted;
+        let is_over = fails || other.record.desired == DesiredInstanceState::Deleted;
         restore.source_cluster().filter(|_| !is_over)
     });
     restores.any(|source| source == cluster.resource_id)

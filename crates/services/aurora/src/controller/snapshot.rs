@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 
 use quorate_base::{Epoch, NodeId};
-use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus, VolumeCopyAttempt};
 use quorate_rds::clusters::transitions;
 use quorate_rds::events::{cluster_event, snapshot_event};
 use quorate_rds::model::SnapshotStatus;
-use quorate_rds::model::{DesiredState, EventCategory};
+use quorate_rds::model::{DesiredInstanceState, EventCategory};
 
 use crate::controller::AuroraControllerInputs;
 use crate::controller::cluster::change;
 use crate::decide::volume_copy::{
-    VolumeCopyDecision, VolumeCopyInputs, VolumeReadMethod, decide_reading, decide_transfer,
+    ConsistentReadStrategy, VolumeCopyDecision, VolumeCopyInputs, decide_reading, decide_transfer,
 };
 
 const NO_READING: &str = "the cluster had no running writer";
@@ -22,7 +22,7 @@ const NO_READING: &str = "the cluster had no running writer";
 pub(crate) fn plan_snapshot(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<ClusterSnapshot>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let snapshot = &stored.record;
     if snapshot.status != SnapshotStatus::Creating || snapshot.copied_from.is_some() {
         return None;
@@ -42,7 +42,7 @@ pub(crate) fn plan_snapshot(
         asked_at: snapshot.created_at,
         nodes: &readers_of(world, cluster),
         alive: &world.roster.alive(),
-        waits_for: (way == VolumeReadMethod::NotYet).then_some(NO_READING),
+        waits_for: (way == ConsistentReadStrategy::NotYet).then_some(NO_READING),
         now: world.now,
     });
     let mut next = snapshot.clone();
@@ -56,7 +56,7 @@ pub(crate) fn plan_snapshot(
                 .map(|a| a.failed(why.clone(), world.now));
             let txn = Txn::new().replace(stored, &next);
             let what = format!("snapshot {}: {why}", stored.id);
-            Some(PlannedChange { txn, what })
+            Some(PlannedCatalogChange { txn, what })
         }
         VolumeCopyDecision::Begin { node, number } => {
             let what = format!("snapshot {}: attempt {number} on {node}", stored.id);
@@ -72,7 +72,7 @@ pub(crate) fn plan_snapshot(
                 percent: 0,
             });
             let txn = txn.replace(stored, &next);
-            Some(PlannedChange { txn, what })
+            Some(PlannedCatalogChange { txn, what })
         }
     }
 }
@@ -82,9 +82,9 @@ pub(crate) fn plan_snapshot(
 pub(super) fn open_reading(
     txn: Txn,
     cluster: &StoredRecord<Cluster>,
-    way: VolumeReadMethod,
+    way: ConsistentReadStrategy,
 ) -> (Txn, Option<Epoch>) {
-    if way != VolumeReadMethod::AtOwnEpoch {
+    if way != ConsistentReadStrategy::AtOwnEpoch {
         return (txn.require(cluster), None);
     }
     let own = cluster.record.epoch.next();
@@ -114,7 +114,7 @@ fn plan_failure(
     stored: &StoredRecord<ClusterSnapshot>,
     cluster: Option<&StoredRecord<Cluster>>,
     why: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let owner = &world.config.owner;
     let now = world.now;
     let mut next = stored.record.clone();
@@ -125,10 +125,10 @@ fn plan_failure(
     let (id, event) = snapshot_event(now, owner, &stored.id, &message, failure);
     txn = txn.put(&id, &event);
     if let Some(cluster) =
-        cluster.filter(|c| next.is_final && c.record.desired == DesiredState::Deleted)
+        cluster.filter(|c| next.is_final && c.record.desired == DesiredInstanceState::Deleted)
     {
         let mut record = cluster.record.clone();
-        record.desired = DesiredState::Running;
+        record.desired = DesiredInstanceState::Running;
         record.status = ClusterStatus::Available;
         let message = format!(
             "DB cluster was not deleted: its final snapshot {} failed: {why}",
@@ -137,7 +137,7 @@ fn plan_failure(
         let (id, event) = cluster_event(now, owner, &cluster.id, &message, failure);
         txn = transitions::change_in(txn, cluster, &record).put(&id, &event);
     }
-    PlannedChange {
+    PlannedCatalogChange {
         txn,
         what: format!("snapshot {}: failed: {why}", stored.id),
     }
@@ -147,7 +147,7 @@ fn plan_failure(
 pub(super) fn plan_backed_up(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let is_over =
         cluster.status == ClusterStatus::BackingUp && !world.is_backing_up(&cluster.resource_id);

@@ -9,9 +9,9 @@ use std::time::Duration;
 use quorate_archive::Archive;
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, CatalogReplica, StoredRecord, Txn, key_of};
-use quorate_rds::clusters::model::{ClusterBackup, ClusterSnapshot};
+use quorate_rds::clusters::model::{ClusterContinuousBackup, ClusterSnapshot};
 use quorate_rds::controller::{SnapshotCleanupError, remove_old_log};
-use quorate_rds::events::{ResourceOwner, snapshot_event};
+use quorate_rds::events::{RegionAccount, snapshot_event};
 use quorate_rds::model::{EventCategory, SnapshotStatus};
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
@@ -21,12 +21,12 @@ const POLL_EVERY: Duration = Duration::from_secs(5);
 pub async fn run_snapshot_upkeep(
     replica: Arc<CatalogReplica>,
     archive: Option<Archive>,
-    owner: ResourceOwner,
+    owner: RegionAccount,
 ) {
-    let mut wakeup = replica
-        .catalog()
-        .view()
-        .watch(&[key_of::<ClusterSnapshot>(""), key_of::<ClusterBackup>("")]);
+    let mut wakeup = replica.catalog().view().watch(&[
+        key_of::<ClusterSnapshot>(""),
+        key_of::<ClusterContinuousBackup>(""),
+    ]);
     loop {
         wakeup.mark_unchanged();
         let all_done = match poll(&replica, archive.as_ref(), &owner).await {
@@ -47,7 +47,7 @@ pub async fn run_snapshot_upkeep(
 async fn poll(
     replica: &Arc<CatalogReplica>,
     archive: Option<&Archive>,
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
 ) -> Result<bool, CatalogError> {
     let Ok(sessions) = replica.sessions() else {
         return Ok(true);
@@ -57,7 +57,7 @@ async fn poll(
         .find(|it: &ClusterSnapshot| it.status == SnapshotStatus::Deleting)?
         .is_none()
         && view
-            .find(|it: &ClusterBackup| !it.going.is_empty())?
+            .find(|it: &ClusterContinuousBackup| !it.going.is_empty())?
             .is_none()
     {
         return Ok(true);
@@ -76,7 +76,7 @@ async fn poll(
             }
         }
     }
-    let backups: Vec<StoredRecord<ClusterBackup>> = replica.catalog().list().await?;
+    let backups: Vec<StoredRecord<ClusterContinuousBackup>> = replica.catalog().list().await?;
     for backup in backups {
         let id = backup.id.clone();
         if let Err(e) = remove_old_log(replica, archive, sessions.term, backup).await {
@@ -91,7 +91,7 @@ async fn poll(
 async fn remove(
     replica: &Arc<CatalogReplica>,
     archive: Option<&Archive>,
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
     term: u64,
     snapshot: &StoredRecord<ClusterSnapshot>,
 ) -> Result<(), SnapshotCleanupError> {

@@ -1,11 +1,11 @@
 //! Plans the status transitions of Aurora clusters and their members.
 
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, STORAGE_DETAIL, few_segments};
 use quorate_rds::model::{EventCategory, InstanceStatus};
 
 use crate::controller::AuroraControllerInputs;
-use crate::controller::cluster::{EventDraft, change};
+use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::writer::writer_gave_up;
 use crate::decide::lifecycle::{decide_cluster_status, decide_member_status};
 use crate::decide::quorum::unwritable_group;
@@ -14,14 +14,14 @@ use crate::decide::quorum::unwritable_group;
 pub(super) fn plan_status(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     plan_failover_end(world, stored).or_else(|| plan_next_status(world, stored))
 }
 
 fn plan_failover_end(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     cluster.failover.as_ref().filter(|_| cluster.is_serving())?;
     let mut record = cluster.clone();
@@ -34,7 +34,10 @@ fn plan_failover_end(
         "Completed failover to DB instance: {}",
         cluster.writer.as_deref().unwrap_or_default()
     );
-    let events = [EventDraft::cluster(&message, EventCategory::Failover)];
+    let events = [PendingClusterEvent::cluster(
+        &message,
+        EventCategory::Failover,
+    )];
     Some(change(
         world,
         stored,
@@ -47,7 +50,7 @@ fn plan_failover_end(
 fn plan_next_status(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let placed = world
         .volumes
@@ -62,10 +65,10 @@ fn plan_next_status(
         record.serving = None;
         record.failover = None;
     }
-    let event: Vec<EventDraft<'_>> = next
+    let event: Vec<PendingClusterEvent<'_>> = next
         .message
         .iter()
-        .map(|message| EventDraft::cluster(message, next.category))
+        .map(|message| PendingClusterEvent::cluster(message, next.category))
         .collect();
     let what = format!("status {}", next.to);
     Some(change(world, stored, &record, &event, &what))
@@ -81,7 +84,7 @@ pub(super) fn is_writable(world: &AuroraControllerInputs, cluster: &Cluster) -> 
 pub(super) fn plan_unwritable(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let volume = world.volumes.get(&cluster.resource_id);
     let unwritable =
@@ -109,7 +112,7 @@ pub(super) fn plan_unwritable(
 pub(super) fn plan_storage_detail(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let report = cluster
         .writer_member()
@@ -136,7 +139,7 @@ pub(super) fn plan_storage_detail(
 pub(super) fn plan_member_status(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let (id, next) = cluster
         .members
@@ -147,10 +150,10 @@ pub(super) fn plan_member_status(
     if next.to == InstanceStatus::Available && cluster.detail_of(id).is_some() {
         record.status_detail = None;
     }
-    let event: Vec<EventDraft<'_>> = next
+    let event: Vec<PendingClusterEvent<'_>> = next
         .message
         .iter()
-        .map(|message| EventDraft::member(id, message, next.category))
+        .map(|message| PendingClusterEvent::member(id, message, next.category))
         .collect();
     let what = format!("{id} {}", next.to);
     Some(change(world, stored, &record, &event, &what))

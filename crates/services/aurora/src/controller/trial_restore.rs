@@ -1,23 +1,25 @@
 //! Trial restores: names the node for each one, and ends those that cannot finish.
 
-use quorate_control::{PlannedChange, StoredRecord, Txn};
-use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterStatus, ClusterTrialRestore};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
+use quorate_rds::clusters::model::{
+    Cluster, ClusterContinuousBackup, ClusterStatus, ClusterTrialRestore,
+};
 
 use crate::controller::AuroraControllerInputs;
 use crate::controller::backup::{bases, is_wanted};
-use crate::controller::cluster::{EventDraft, add_event};
+use crate::controller::cluster::{PendingClusterEvent, add_event};
 use crate::controller::snapshot::readers_of;
 use crate::decide::trial_restore::{
     TrialRestoreDecision, TrialRestoreInputs, TrialRestoreOutcome, apply_outcome, decide_trial,
 };
-use crate::decide::volume_copy::{VolumeReadMethod, decide_reading};
+use crate::decide::volume_copy::{ConsistentReadStrategy, decide_reading};
 
 /// The next change to a cluster's trial restores, if one is due.
 pub(super) fn plan_trial(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-    backup: &StoredRecord<ClusterBackup>,
-) -> Option<PlannedChange> {
+    backup: &StoredRecord<ClusterContinuousBackup>,
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let decision = decide_trial(&TrialRestoreInputs {
         backup: &backup.record,
@@ -26,7 +28,7 @@ pub(super) fn plan_trial(
         every_ms: world.config.backup_trial_every_ms,
         is_backed_up: is_wanted(world, cluster),
         is_readable: cluster.status == ClusterStatus::Available
-            && decide_reading(cluster) == VolumeReadMethod::BesideWriter,
+            && decide_reading(cluster) == ConsistentReadStrategy::BesideWriter,
         nodes: &readers_of(world, stored),
         writer: cluster.writer_member().and_then(|m| m.node.as_ref()),
         alive: &world.roster.alive(),
@@ -44,7 +46,7 @@ pub(super) fn plan_trial(
             let trial = backup.record.trials.running.as_ref()?;
             let outcome = TrialRestoreOutcome::Abandoned(why);
             let end = apply_outcome(&backup.record, trial, &outcome, world.now)?;
-            let event = EventDraft::cluster(&end.message, end.category);
+            let event = PendingClusterEvent::cluster(&end.message, end.category);
             txn = add_event(world, &stored.id, txn, &[event]);
             (end.backup, end.message)
         }
@@ -62,7 +64,7 @@ pub(super) fn plan_trial(
             (record, what)
         }
     };
-    Some(PlannedChange {
+    Some(PlannedCatalogChange {
         txn: txn.replace(backup, &record),
         what: format!("cluster {}: {what}", stored.id),
     })

@@ -1,23 +1,25 @@
 //! Major version upgrades of clusters: starts them, and takes a snapshot before the data is upgraded.
 
 use quorate_base::is_within_window;
-use quorate_control::{PlannedChange, StoredRecord};
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, ClusterUpgrade, MemberDesiredState};
-use quorate_rds::decide::upgrade::{UpgradeStep, decide_upgrade};
-use quorate_rds::model::{DesiredState, EventCategory, InstanceStatus, UpgradeStage};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
+use quorate_rds::clusters::model::{
+    Cluster, ClusterMajorUpgrade, ClusterStatus, MemberDesiredState,
+};
+use quorate_rds::decide::major_upgrade::{MajorUpgradeStep, decide_upgrade};
+use quorate_rds::model::{DesiredInstanceState, EventCategory, InstanceStatus, MajorUpgradeStage};
 
 use crate::controller::AuroraControllerInputs;
 use crate::controller::backup::base;
-use crate::controller::cluster::{EventDraft, change};
+use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::restore::is_read;
 
 /// Plans the controller's next step of an Aurora cluster's major version upgrade. The writer's agent does the rest.
 pub(super) fn plan_upgrade(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
-    if cluster.desired != DesiredState::Running {
+    if cluster.desired != DesiredInstanceState::Running {
         return None;
     }
     let Some(upgrade) = &cluster.upgrades.present else {
@@ -33,7 +35,7 @@ pub(super) fn plan_upgrade(
         ));
     }
     let saved = match &upgrade.major.stage {
-        UpgradeStage::Saving(id) => {
+        MajorUpgradeStage::Saving(id) => {
             let mut snapshots = world.snapshots.iter();
             let saved = snapshots.find(|snapshot| snapshot.id == *id);
             saved.map(|saved| saved.record.status)
@@ -46,16 +48,16 @@ pub(super) fn plan_upgrade(
         0
     };
     match decide_upgrade(&upgrade.major, days, saved)? {
-        UpgradeStep::Save => save(world, stored, upgrade),
+        MajorUpgradeStep::Save => save(world, stored, upgrade),
         // Delay the upgrade while a snapshot or restore reads the volume. That operation expects the data to have the engine
         // version in its own record.
-        UpgradeStep::Change if is_read(world, cluster) => None,
-        UpgradeStep::Change => {
-            let record = entered(cluster, upgrade, UpgradeStage::Changing);
+        MajorUpgradeStep::Change if is_read(world, cluster) => None,
+        MajorUpgradeStep::Change => {
+            let record = entered(cluster, upgrade, MajorUpgradeStage::Changing);
             let what = "its data is being upgraded";
             Some(change(world, stored, &record, &[], what))
         }
-        UpgradeStep::GiveUp => {
+        MajorUpgradeStep::GiveUp => {
             let why = "the snapshot before the upgrade could not be taken";
             Some(give_up(world, stored, upgrade, why))
         }
@@ -65,19 +67,25 @@ pub(super) fn plan_upgrade(
 fn give_up(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-    upgrade: &ClusterUpgrade,
+    upgrade: &ClusterMajorUpgrade,
     why: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let mut record = stored.record.clone();
     record.upgrades.present = None;
     let to = &upgrade.major.to;
     let message = format!("The DB cluster is not upgraded to version {to}: {why}");
-    let events = [EventDraft::cluster(&message, EventCategory::Failure)];
+    let events = [PendingClusterEvent::cluster(
+        &message,
+        EventCategory::Failure,
+    )];
     change(world, stored, &record, &events, "not upgraded")
 }
 
 /// Starts an Aurora cluster's pending major version upgrade once it is due.
-fn begin(world: &AuroraControllerInputs, stored: &StoredRecord<Cluster>) -> Option<PlannedChange> {
+fn begin(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let pending = &cluster.pending;
     let due =
@@ -108,8 +116,8 @@ fn begin(world: &AuroraControllerInputs, stored: &StoredRecord<Cluster>) -> Opti
 fn save(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-    upgrade: &ClusterUpgrade,
-) -> Option<PlannedChange> {
+    upgrade: &ClusterMajorUpgrade,
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let versions = [&cluster.settings.engine_version, &upgrade.major.to];
     let [from, to] = versions.map(|version| version.replace('.', "-"));
@@ -120,14 +128,14 @@ fn save(
         // The snapshot's name is taken, by an upgrade that has just failed. Wait for the next minute, which gives another name.
         return None;
     }
-    let record = entered(cluster, upgrade, UpgradeStage::Saving(id.clone()));
+    let record = entered(cluster, upgrade, MajorUpgradeStage::Saving(id.clone()));
     let what = "a snapshot is taken before its upgrade";
     let mut plan = change(world, stored, &record, &[], what);
     plan.txn = plan.txn.insert(&id, &base(cluster, &stored.id, world.now));
     Some(plan)
 }
 
-fn entered(cluster: &Cluster, upgrade: &ClusterUpgrade, stage: UpgradeStage) -> Cluster {
+fn entered(cluster: &Cluster, upgrade: &ClusterMajorUpgrade, stage: MajorUpgradeStage) -> Cluster {
     let mut record = cluster.clone();
     let mut upgrade = upgrade.clone();
     upgrade.major.stage = stage;

@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::NodeId;
-use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use quorate_rds::clusters::model::{
     Cluster, ProtectionGroup, SegmentPlacement, VolumeRecord, VolumeReport,
 };
-use quorate_rds::model::{DesiredState, EventCategory};
+use quorate_rds::model::{DesiredInstanceState, EventCategory};
 use quorate_rds::offerings::{EngineProgram, version_notice};
 use quorate_volume::FORMAT_2;
 use quorate_volume::protocol::{EVEN_GROUPS, GroupIndex, MembershipEpoch, VolumeEpoch};
 
 use crate::controller::AuroraControllerInputs;
-use crate::controller::cluster::{EventDraft, add_event};
+use crate::controller::cluster::{PendingClusterEvent, add_event};
 use crate::decide::segment_placement::{SegmentPlacementCandidate, decide_group};
 use crate::decide::segment_repair::{
     SegmentRepairDecision, SegmentRepairInputs, apply_repair, decide_repair,
@@ -23,9 +23,10 @@ use crate::decide::segment_repair::{
 pub(super) fn plan_creation(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
-    if world.volumes.get(&cluster.resource_id).is_some() || cluster.desired == DesiredState::Deleted
+    if world.volumes.get(&cluster.resource_id).is_some()
+        || cluster.desired == DesiredInstanceState::Deleted
     {
         return None;
     }
@@ -54,10 +55,10 @@ pub(super) fn plan_creation(
         world.without_aurora_tables(&cluster.settings.engine_version),
     ];
     let reported = notices.into_iter().flatten();
-    let reported: Vec<EventDraft<'_>> = reported
-        .map(|notice| EventDraft::cluster(notice, EventCategory::Notification))
+    let reported: Vec<PendingClusterEvent<'_>> = reported
+        .map(|notice| PendingClusterEvent::cluster(notice, EventCategory::Notification))
         .collect();
-    Some(PlannedChange {
+    Some(PlannedCatalogChange {
         txn: add_event(world, &stored.id, txn, &reported),
         what: format!("cluster {}: volume placed", stored.id),
     })
@@ -67,14 +68,14 @@ pub(super) fn plan_creation(
 pub(crate) fn plan_volume(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<VolumeRecord>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     plan_growth(world, stored).or_else(|| plan_repair(world, stored))
 }
 
 fn plan_growth(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<VolumeRecord>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let volume = &stored.record;
     let index = u32::try_from(volume.groups.len()).ok()?;
     if index >= volume.wanted_groups {
@@ -92,7 +93,7 @@ fn plan_growth(
 fn plan_repair(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<VolumeRecord>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let nodes = nodes(world);
     let silent_ms = |node: &NodeId| world.roster.unfit_ms(node);
     let report_of = |node: &SegmentPlacementCandidate| {
@@ -140,7 +141,10 @@ fn plan_repair(
                     world,
                     &cluster.id,
                     plan.txn,
-                    &[EventDraft::cluster(&message, EventCategory::Recovery)],
+                    &[PendingClusterEvent::cluster(
+                        &message,
+                        EventCategory::Recovery,
+                    )],
                 );
             }
             return Some(plan);
@@ -177,8 +181,12 @@ fn describe(decision: &SegmentRepairDecision) -> String {
     }
 }
 
-fn change(stored: &StoredRecord<VolumeRecord>, record: &VolumeRecord, what: &str) -> PlannedChange {
-    PlannedChange {
+fn change(
+    stored: &StoredRecord<VolumeRecord>,
+    record: &VolumeRecord,
+    what: &str,
+) -> PlannedCatalogChange {
+    PlannedCatalogChange {
         txn: Txn::new().replace(stored, record),
         what: format!("volume {}: {what}", stored.id),
     }

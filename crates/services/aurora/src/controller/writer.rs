@@ -1,14 +1,16 @@
 //! Plans changes of an Aurora cluster's writer, such as failovers.
 
 use quorate_base::NodeId;
-use quorate_control::{PlannedChange, StoredRecord};
-use quorate_rds::clusters::model::{Cluster, ClusterFailover, ClusterOperation, ClusterStatus};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
+use quorate_rds::clusters::model::{
+    Cluster, ClusterFailover, ClusterStatus, QueuedClusterOperation,
+};
 use quorate_rds::clusters::transitions::set_state;
-use quorate_rds::model::{EventCategory, MemberState};
+use quorate_rds::model::{CopyLifecycleState, EventCategory};
 use quorate_rds::proxies::{PlannedInterruption, ProxyDrainStatus};
 
 use crate::controller::AuroraControllerInputs;
-use crate::controller::cluster::{EventDraft, change};
+use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::member::{place, replacement_node};
 use crate::controller::status::is_writable;
 use crate::decide::writer::{WriterChoiceInputs, WriterDecision, decide_writer};
@@ -20,7 +22,7 @@ const REMOUNT_PAUSE_MS: u64 = 2_000;
 pub(super) fn plan_writer(
     world: &AuroraControllerInputs,
     stored: &StoredRecord<Cluster>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let decision = decide_writer(&WriterChoiceInputs {
         cluster,
@@ -80,7 +82,10 @@ pub(super) fn plan_writer(
             let mut record = cluster.clone();
             record.order = None;
             let message = "Cluster failover failed. Check the health of your cluster instances and try again.";
-            let events = [EventDraft::cluster(message, EventCategory::Failover)];
+            let events = [PendingClusterEvent::cluster(
+                message,
+                EventCategory::Failover,
+            )];
             Some(change(world, stored, &record, &events, "no failover"))
         }
     }
@@ -153,15 +158,15 @@ fn next_epoch(
     record.serving = None;
     record.order = record
         .order
-        .filter(|order| !matches!(order, ClusterOperation::Failover { .. }));
+        .filter(|order| !matches!(order, QueuedClusterOperation::Failover { .. }));
     record.status_detail = Some(reason.to_owned());
     if record.status == ClusterStatus::Available {
         record.status = ClusterStatus::FailingOver;
     }
     for (id, member) in &mut record.members {
         let is_concerned = id == writer || cluster.is_writer(id);
-        if is_concerned && member.state == MemberState::Running {
-            set_state(member, MemberState::Building, world.now);
+        if is_concerned && member.state == CopyLifecycleState::Running {
+            set_state(member, CopyLifecycleState::Building, world.now);
         }
     }
     record
@@ -174,8 +179,11 @@ fn plan_with_event(
     message: &str,
     to: &str,
     reason: &str,
-) -> PlannedChange {
-    let events = [EventDraft::cluster(message, EventCategory::Failover)];
+) -> PlannedCatalogChange {
+    let events = [PendingClusterEvent::cluster(
+        message,
+        EventCategory::Failover,
+    )];
     let what = format!("{to} writes at epoch {}: {reason}", record.epoch);
     change(world, stored, record, &events, &what)
 }

@@ -9,7 +9,7 @@ use quorate_rds::clusters::model::{
     AutoPauseState, Cluster, ClusterMember, ClusterStatus, ServerlessScaling,
 };
 use quorate_rds::clusters::transitions;
-use quorate_rds::model::{DesiredState, InstanceStatus, MemberState};
+use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, InstanceStatus};
 
 /// The minimum time that a resumed member stays awake. Its last idleness report may predate the connection that resumed it.
 const AWAKE_MS_MIN: u64 = 2_000;
@@ -73,8 +73,8 @@ fn is_needed(facts: &AutoPauseInputs<'_>, name: &str) -> bool {
 fn end_resuming(facts: &AutoPauseInputs<'_>) -> Option<Cluster> {
     let cluster = facts.cluster;
     let (name, _) = cluster.members.iter().find(|(_, member)| {
-        let can_come = cluster.desired == DesiredState::Running
-            && member.state != MemberState::Failed
+        let can_come = cluster.desired == DesiredInstanceState::Running
+            && member.state != CopyLifecycleState::Failed
             && member
                 .node
                 .as_ref()

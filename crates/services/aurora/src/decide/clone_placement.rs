@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_rds::clusters::model::{
     CloneSourceGroup, ProtectionGroup, SegmentPlacement, VolumeCloneSource, VolumeRecord,
 };
-use quorate_volume::protocol::{DurablePoint, GroupIndex, MembershipEpoch};
+use quorate_volume::protocol::{AnnouncedDurablePoint, GroupIndex, MembershipEpoch};
 
 /// The most clones that may share one volume's pages.
 const CLONES_MAX: usize = 15;
@@ -20,7 +20,7 @@ pub struct CloneForkPoint<'a> {
     /// The id of the read snapshot (view) that pins the source's pages at the fork point.
     pub view: u64,
     /// Each protection group's complete LSN at the fork point; not empty.
-    pub complete: &'a BTreeMap<GroupIndex, DurablePoint>,
+    pub complete: &'a BTreeMap<GroupIndex, AnnouncedDurablePoint>,
 }
 
 /// The clone's volume record, with segments to be forked from the source's instead of its present ones. They get new copy numbers,
@@ -131,7 +131,7 @@ mod tests {
             group([0, 7, 2, 3, 4, 5], 8),
             group([0, 1, 2, 3, 4, 5], 6),
         ]);
-        let complete = |tail| DurablePoint {
+        let complete = |tail| AnnouncedDurablePoint {
             vdl: Lsn(90),
             tail: Lsn(tail),
         };

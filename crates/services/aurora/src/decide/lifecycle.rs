@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
 use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterStatus, MemberDesiredState};
-use quorate_rds::model::{DesiredState, EventCategory, InstanceStatus, MemberState};
+use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, EventCategory, InstanceStatus};
 
 /// A status transition and its event.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub fn credentials_in_force(cluster: &Cluster) -> bool {
 pub fn all_stopped(cluster: &Cluster, alive: &BTreeSet<NodeId>) -> bool {
     cluster.members.values().all(|member| {
         let away = |node: &NodeId| !alive.contains(node);
-        member.state == MemberState::Stopped || member.node.as_ref().is_none_or(away)
+        member.state == CopyLifecycleState::Stopped || member.node.as_ref().is_none_or(away)
     })
 }
 
@@ -58,7 +58,7 @@ fn has_restarted(cluster: &Cluster) -> bool {
 
 fn has_failed_writer(cluster: &Cluster) -> bool {
     let writer = cluster.writer_member();
-    writer.is_some_and(|writer| writer.state == MemberState::Failed)
+    writer.is_some_and(|writer| writer.state == CopyLifecycleState::Failed)
 }
 
 /// Decides the cluster's next status, if it changes. `placed` says whether its volume has been placed on nodes.
@@ -68,7 +68,7 @@ pub fn decide_cluster_status(
     alive: &BTreeSet<NodeId>,
     placed: bool,
 ) -> Option<StatusTransition<ClusterStatus>> {
-    if cluster.desired == DesiredState::Deleted {
+    if cluster.desired == DesiredInstanceState::Deleted {
         return None;
     }
     let available = ClusterStatus::Available;
@@ -153,7 +153,7 @@ pub fn decide_member_status(
         return None;
     }
     let runs = cluster.runs(member) && (!cluster.is_writer(id) || cluster.is_serving());
-    let failed = member.state == MemberState::Failed;
+    let failed = member.state == CopyLifecycleState::Failed;
     let settled = runs && member.order.is_none();
     let available = InstanceStatus::Available;
     match member.status {
@@ -214,7 +214,7 @@ mod tests {
 
     use super::*;
     use quorate_rds::clusters::fixture::{cluster, node};
-    use quorate_rds::clusters::model::{ClusterFailover, ReplicationSource};
+    use quorate_rds::clusters::model::{ClusterFailover, ReplicaClusterSource};
 
     fn alive(letters: &str) -> BTreeSet<NodeId> {
         letters.chars().map(node).collect()
@@ -234,7 +234,7 @@ mod tests {
         cluster.status = ClusterStatus::Creating;
         assert_eq!(decide_cluster_status(&cluster, &alive("abc"), false), None);
         assert_eq!(next(&cluster), Some(ClusterStatus::Available));
-        cluster.desired = DesiredState::Deleted;
+        cluster.desired = DesiredInstanceState::Deleted;
         assert_eq!(next(&cluster), None);
     }
 
@@ -255,7 +255,7 @@ mod tests {
         ] {
             let mut cluster = cluster(1);
             (cluster.status, cluster.serving, cluster.credentials_applied) = (status, None, None);
-            cluster.members.get_mut("m1").unwrap().state = MemberState::Failed;
+            cluster.members.get_mut("m1").unwrap().state = CopyLifecycleState::Failed;
             assert_eq!(next(&cluster), Some(ClusterStatus::Available), "{status}");
         }
     }
@@ -278,7 +278,7 @@ mod tests {
     fn a_replica_is_promoted_once_its_writer_takes_writes() {
         let mut cluster = cluster(1);
         cluster.status = ClusterStatus::Promoting;
-        cluster.replicates = Some(ReplicationSource {
+        cluster.replicates = Some(ReplicaClusterSource {
             id: "source".into(),
             resource_id: "cluster-SOURCE".into(),
             promoted: true,
@@ -318,7 +318,7 @@ mod tests {
         let mut cluster = cluster(1);
         cluster.status = ClusterStatus::Upgrading;
         cluster.members.get_mut("m1").unwrap().status = InstanceStatus::Upgrading;
-        cluster.upgrades.present = Some(quorate_rds::clusters::model::ClusterUpgrade {
+        cluster.upgrades.present = Some(quorate_rds::clusters::model::ClusterMajorUpgrade {
             is_of_restore: false,
             major: quorate_rds::model::MajorUpgrade::new("17.5".into(), None, "g".into()),
             member_group: None,
@@ -334,10 +334,10 @@ mod tests {
     #[test]
     fn a_cluster_stops_when_every_engine_within_reach_has() {
         let mut cluster = cluster(2);
-        cluster.desired = DesiredState::Stopped;
+        cluster.desired = DesiredInstanceState::Stopped;
         cluster.status = ClusterStatus::Stopping;
         assert_eq!(next(&cluster), None);
-        cluster.members.get_mut("m1").unwrap().state = MemberState::Stopped;
+        cluster.members.get_mut("m1").unwrap().state = CopyLifecycleState::Stopped;
         assert_eq!(next(&cluster), None);
         let without_m2 = decide_cluster_status(&cluster, &alive("ac"), true);
         assert_eq!(without_m2.unwrap().to, ClusterStatus::Stopped);
@@ -375,7 +375,7 @@ mod tests {
         let mut cluster = cluster(1);
         let m1 = cluster.members.get_mut("m1").unwrap();
         m1.status = InstanceStatus::Rebooting;
-        m1.order = Some(quorate_rds::clusters::model::MemberOperation::Reboot);
+        m1.order = Some(quorate_rds::clusters::model::QueuedMemberOperation::Reboot);
         assert_eq!(next_of(&cluster, "m1"), None);
         cluster.members.get_mut("m1").unwrap().order = None;
         assert_eq!(next_of(&cluster, "m1"), Some(InstanceStatus::Available));
@@ -384,13 +384,13 @@ mod tests {
     #[test]
     fn a_member_that_cannot_run_says_so_and_comes_back() {
         let mut cluster = cluster(1);
-        cluster.members.get_mut("m1").unwrap().state = MemberState::Failed;
+        cluster.members.get_mut("m1").unwrap().state = CopyLifecycleState::Failed;
         cluster.status_detail = Some(String::from("m1: out of memory"));
         let next = decide_member_status(&cluster, "m1", &cluster.members["m1"]).unwrap();
         assert_eq!(next.to, InstanceStatus::Failed);
         assert!(next.message.unwrap().ends_with("up: out of memory"));
         let m1 = cluster.members.get_mut("m1").unwrap();
-        m1.state = MemberState::Running;
+        m1.state = CopyLifecycleState::Running;
         m1.status = InstanceStatus::Failed;
         assert_eq!(next_of(&cluster, "m1"), Some(InstanceStatus::Available));
     }

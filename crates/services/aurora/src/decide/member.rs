@@ -6,13 +6,13 @@
 //!   controller decides what follows.
 
 use quorate_base::Epoch;
-use quorate_rds::model::DesiredState;
+use quorate_rds::model::DesiredInstanceState;
 
 /// The inputs from which an Aurora member's agent decides its next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStepInputs {
     /// Whether the Aurora cluster should be running, stopped or deleted.
-    pub desired: DesiredState,
+    pub desired: DesiredInstanceState,
     /// Whether the member is being deleted.
     pub deleted: bool,
     /// Whether the member is serverless and paused.
@@ -123,12 +123,12 @@ pub enum MemberStep {
 /// Decides the next reconcile step of an Aurora member's agent.
 #[must_use]
 pub fn decide_member(facts: &MemberStepInputs) -> MemberStep {
-    if facts.deleted || facts.desired == DesiredState::Deleted {
+    if facts.deleted || facts.desired == DesiredInstanceState::Deleted {
         return MemberStep::LetGo;
     }
     let is_idle =
         facts.engine == ObservedEngineState::Down && facts.mount == ObservedMountState::None;
-    if facts.desired == DesiredState::Stopped {
+    if facts.desired == DesiredInstanceState::Stopped {
         return if is_idle {
             MemberStep::NoteStopped
         } else {
@@ -210,7 +210,7 @@ mod tests {
 
     fn writer() -> MemberStepInputs {
         MemberStepInputs {
-            desired: DesiredState::Running,
+            desired: DesiredInstanceState::Running,
             deleted: false,
             paused: false,
             writes: true,
@@ -383,12 +383,12 @@ mod tests {
             ..writer()
         };
         let stop = MemberStepInputs {
-            desired: DesiredState::Stopped,
+            desired: DesiredInstanceState::Stopped,
             ..running.clone()
         };
         assert_eq!(decide_member(&stop), MemberStep::StopInOrder);
         let stopped = MemberStepInputs {
-            desired: DesiredState::Stopped,
+            desired: DesiredInstanceState::Stopped,
             ..writer()
         };
         assert_eq!(decide_member(&stopped), MemberStep::NoteStopped);

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use quorate_rds::clusters::model::{ServerlessCapacity, ServerlessScaling};
+use quorate_rds::clusters::model::{CapacityInHalfAcus, ServerlessScaling};
 
 /// The share of its capacity that an engine should use.
 const AIM: f64 = 0.7;
@@ -11,10 +11,10 @@ const SATURATED: f64 = 0.85;
 /// Capacity stays at the peak demand of this many seconds.
 const CALM_S: usize = 15;
 /// The initial capacity. An engine starts with a whole processor, because a client waits for it.
-const AT_START: ServerlessCapacity = ServerlessCapacity(4);
+const AT_START: CapacityInHalfAcus = CapacityInHalfAcus(4);
 
 /// The capacity demanded in each of the last seconds.
-pub struct CapacityDemandHistory(VecDeque<ServerlessCapacity>);
+pub struct CapacityDemandHistory(VecDeque<CapacityInHalfAcus>);
 
 impl Default for CapacityDemandHistory {
     fn default() -> CapacityDemandHistory {
@@ -24,15 +24,15 @@ impl Default for CapacityDemandHistory {
 
 impl CapacityDemandHistory {
     /// Records one second's CPU and memory use, under the capacity that was granted.
-    pub fn note(&mut self, granted: ServerlessCapacity, cpus: f64, memory_bytes: f64) {
-        let steps = (cpus / ServerlessCapacity::STEP.cpus())
-            .max(memory_bytes / ServerlessCapacity::STEP.memory_bytes() as f64);
+    pub fn note(&mut self, granted: CapacityInHalfAcus, cpus: f64, memory_bytes: f64) {
+        let steps = (cpus / CapacityInHalfAcus::STEP.cpus())
+            .max(memory_bytes / CapacityInHalfAcus::STEP.memory_bytes() as f64);
         let doubled = if cpus >= granted.cpus() * SATURATED {
             granted.0 * 2
         } else {
             0
         };
-        self.0.push_front(ServerlessCapacity(
+        self.0.push_front(CapacityInHalfAcus(
             ((steps / AIM).ceil() as u16).max(doubled),
         ));
         self.0.truncate(CALM_S);
@@ -41,13 +41,13 @@ impl CapacityDemandHistory {
     /// The capacity that the serverless instance should have: its recent peak demand, within the scaling range. Its host may be too
     /// small for that.
     #[must_use]
-    pub fn wanted(&self, scaling: ServerlessScaling) -> ServerlessCapacity {
+    pub fn wanted(&self, scaling: ServerlessScaling) -> CapacityInHalfAcus {
         self.0
             .iter()
             .copied()
             .fold(
-                scaling.min.max(ServerlessCapacity::STEP),
-                ServerlessCapacity::max,
+                scaling.min.max(CapacityInHalfAcus::STEP),
+                CapacityInHalfAcus::max,
             )
             .min(scaling.max)
     }
@@ -60,8 +60,8 @@ mod tests {
     #[test]
     fn a_limited_engine_reaches_its_need_in_seconds_and_comes_back() {
         let scaling = ServerlessScaling {
-            min: ServerlessCapacity(0),
-            max: ServerlessCapacity(128),
+            min: CapacityInHalfAcus(0),
+            max: CapacityInHalfAcus(128),
             pause_after_s: 300,
         };
         let mut demand = CapacityDemandHistory::default();

@@ -11,7 +11,8 @@ use std::collections::BTreeSet;
 use quorate_backup::{BaseBackup, end_chain};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_rds::clusters::model::{
-    ClusterBackup, ClusterTrialRestore, LogRun, PassedClusterTrial, VolumeCopyAttempt,
+    ClusterContinuousBackup, ClusterTrialRestore, PassedClusterTrialRestore, VolumeCopyAttempt,
+    VolumeLogFileSeries,
 };
 use quorate_rds::model::EventCategory;
 use quorate_volume::protocol::{Lsn, PageId};
@@ -28,7 +29,7 @@ pub const MISSES_MAX: u32 = 4;
 #[derive(Debug, Clone)]
 pub struct TrialRestoreInputs<'a> {
     /// The cluster's backup.
-    pub backup: &'a ClusterBackup,
+    pub backup: &'a ClusterContinuousBackup,
     /// The backup's base snapshots.
     pub bases: &'a [BaseBackup<Lsn>],
     /// When the cluster was created.
@@ -120,7 +121,7 @@ fn choose_base(facts: &TrialRestoreInputs<'_>) -> Option<String> {
 /// Whether a base snapshot is newer than the one whose trial restore failed last. It compares times, since an idle volume's
 /// snapshots have the same LSN.
 #[must_use]
-pub fn is_trusted(backup: &ClusterBackup, base: &BaseBackup<Lsn>) -> bool {
+pub fn is_trusted(backup: &ClusterContinuousBackup, base: &BaseBackup<Lsn>) -> bool {
     Some(base.at) > backup.trials.failed_base_at
 }
 
@@ -128,7 +129,7 @@ pub fn is_trusted(backup: &ClusterBackup, base: &BaseBackup<Lsn>) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialLogAvailability {
     /// The archive has all log that the trial restore needs, in these sequences of files.
-    Archived(Vec<LogRun>),
+    Archived(Vec<VolumeLogFileSeries>),
     /// The log archiver has not reached the needed LSN yet.
     NotYet,
     /// The archive will never have that log: the base snapshot's contiguous range of archived log ended before the needed LSN.
@@ -137,7 +138,7 @@ pub enum TrialLogAvailability {
 
 /// Finds the archived log that a trial restore needs, from its base snapshot's LSN up to the LSN `to`.
 #[must_use]
-pub fn decide_log(backup: &ClusterBackup, base: Lsn, to: Lsn) -> TrialLogAvailability {
+pub fn decide_log(backup: &ClusterContinuousBackup, base: Lsn, to: Lsn) -> TrialLogAvailability {
     match backup.chains.iter().rfind(|chain| chain.after() <= base) {
         Some(chain) if chain.end() >= to => {
             let needed = chain.runs.iter().filter(|run| run.end > base);
@@ -176,7 +177,7 @@ pub enum TrialRestoreOutcome {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrialRestoreUpdate {
     /// The backup's record, updated with the trial restore's result.
-    pub backup: ClusterBackup,
+    pub backup: ClusterContinuousBackup,
     /// The message of the event that reports the trial restore's result.
     pub message: String,
     /// The event's category.
@@ -186,7 +187,7 @@ pub struct TrialRestoreUpdate {
 /// Applies a trial restore's outcome to the backup's record. None if that trial is no longer the running one.
 #[must_use]
 pub fn apply_outcome(
-    backup: &ClusterBackup,
+    backup: &ClusterContinuousBackup,
     trial: &ClusterTrialRestore,
     outcome: &TrialRestoreOutcome,
     now: UnixMillis,
@@ -198,7 +199,7 @@ pub fn apply_outcome(
     let (message, category) = match outcome {
         TrialRestoreOutcome::Passed(compared) => {
             let took_ms = now.millis_since(trial.began);
-            trials.passed = Some(PassedClusterTrial { at: now, took_ms });
+            trials.passed = Some(PassedClusterTrialRestore { at: now, took_ms });
             (trials.misses, trials.failure) = (0, None);
             trials.next_page = compared.next_page;
             let message = pass_message(trial, compared, took_ms);
@@ -254,7 +255,7 @@ fn pass_message(trial: &ClusterTrialRestore, compared: &VerifiedPages, took_ms: 
 /// Ends the chain of archived log that a failed trial restore read, unless it has already ended. The archiver restarts and begins a
 /// new chain at once, without the backoff that follows its own failures.
 fn restart_chain(
-    backup: &mut ClusterBackup,
+    backup: &mut ClusterContinuousBackup,
     trial: &ClusterTrialRestore,
     why: &str,
     now: UnixMillis,

@@ -87,7 +87,7 @@ pub fn decide_transfer(facts: &VolumeCopyInputs<'_>) -> VolumeCopyDecision {
 
 /// How a snapshot or restore can read a cluster's volume with all acknowledged writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum VolumeReadMethod {
+pub enum ConsistentReadStrategy {
     /// The snapshot or restore reads the volume while its writer runs. The writer tells the segments up to which LSN the log is
     /// complete.
     BesideWriter,
@@ -99,16 +99,16 @@ pub enum VolumeReadMethod {
 
 /// Decides how a cluster's volume can be read.
 #[must_use]
-pub fn decide_reading(cluster: &Cluster) -> VolumeReadMethod {
+pub fn decide_reading(cluster: &Cluster) -> ConsistentReadStrategy {
     if cluster.is_serving() && cluster.failover.is_none() {
-        VolumeReadMethod::BesideWriter
+        ConsistentReadStrategy::BesideWriter
     } else if cluster.members.is_empty()
         || cluster.status == ClusterStatus::Stopped
         || cluster.asleep_since().is_some()
     {
-        VolumeReadMethod::AtOwnEpoch
+        ConsistentReadStrategy::AtOwnEpoch
     } else {
-        VolumeReadMethod::NotYet
+        ConsistentReadStrategy::NotYet
     }
 }
 
@@ -209,13 +209,16 @@ mod tests {
     #[test]
     fn a_volume_is_read_beside_its_writer_or_by_whoever_opens_it() {
         let mut cluster = cluster(1);
-        assert_eq!(decide_reading(&cluster), VolumeReadMethod::BesideWriter);
+        assert_eq!(
+            decide_reading(&cluster),
+            ConsistentReadStrategy::BesideWriter
+        );
         cluster.serving = Some(Epoch(2));
-        assert_eq!(decide_reading(&cluster), VolumeReadMethod::NotYet);
+        assert_eq!(decide_reading(&cluster), ConsistentReadStrategy::NotYet);
         cluster.status = ClusterStatus::Stopped;
-        assert_eq!(decide_reading(&cluster), VolumeReadMethod::AtOwnEpoch);
+        assert_eq!(decide_reading(&cluster), ConsistentReadStrategy::AtOwnEpoch);
         cluster.status = ClusterStatus::Available;
         cluster.members.clear();
-        assert_eq!(decide_reading(&cluster), VolumeReadMethod::AtOwnEpoch);
+        assert_eq!(decide_reading(&cluster), ConsistentReadStrategy::AtOwnEpoch);
     }
 }

@@ -11,9 +11,9 @@ use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
 use quorate_rds::clusters::model::{
-    AutoPauseState, Cluster, ClusterMember, ClusterOperation, MemberDesiredState,
+    AutoPauseState, Cluster, ClusterMember, MemberDesiredState, QueuedClusterOperation,
 };
-use quorate_rds::model::DesiredState;
+use quorate_rds::model::DesiredInstanceState;
 
 /// The inputs for choosing a cluster's writer: one consistent snapshot of the catalog and of the nodes' sessions.
 #[derive(Debug, Clone)]
@@ -72,7 +72,7 @@ const LEAVES: &str = "the writer's node is leaving the region";
 #[must_use]
 pub fn decide_writer(facts: &WriterChoiceInputs<'_>) -> WriterDecision {
     let cluster = facts.cluster;
-    if cluster.desired != DesiredState::Running || cluster.restore.is_some() {
+    if cluster.desired != DesiredInstanceState::Running || cluster.restore.is_some() {
         return WriterDecision::Stay;
     }
     let writer = cluster.writer_member();
@@ -120,7 +120,7 @@ pub fn decide_writer(facts: &WriterChoiceInputs<'_>) -> WriterDecision {
             None => WriterDecision::PlaceAnew { reason: LEAVES },
         },
         None => WriterDecision::Stay,
-        Some(ClusterOperation::Failover { to }) => {
+        Some(QueuedClusterOperation::Failover { to }) => {
             let best = best_reader(facts, to.as_deref());
             match best.filter(|(_, member)| cluster.runs(member)) {
                 Some((to, _)) => promote(to, ORDERED),

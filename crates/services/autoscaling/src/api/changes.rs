@@ -2,21 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::{ApiCallError, Member, require};
+use quorate_wire::framework::{ApiCallError, TrackedParameter, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 
 use super::request::NO_OBJECT;
-use crate::api::request::ScalingRequest;
+use crate::api::request::AutoScalingApiRequest;
 use crate::dimension::DimensionKind;
 use crate::model::{
     CapacityBounds, PolicyConfiguration, ScalableTarget, ScalingPolicy, ScheduledAction,
-    StepAdjustment, StepScalingConfig, SuspendedScaling, TargetTrackingConfig,
+    StepAdjustment, StepScalingConfig, SuspendedScalingKind, TargetTrackingConfig,
 };
 use crate::policy_metrics::minutes;
-use crate::resources::describe;
+use crate::resource_capacity::describe;
 
 const TARGETS_MAX: usize = 2_000;
 /// AWS's quotas on scaling policies and their steps.
@@ -65,7 +65,7 @@ fn check_steps(policy: &StepScalingConfig) -> Result<(), ApiCallError> {
     )
 }
 
-impl ScalingRequest<'_> {
+impl AutoScalingApiRequest<'_> {
     pub(super) async fn register(&self) -> Result<Value, ApiCallError> {
         let of = self.scalable()?;
         let min = self.input.min_capacity.parse()?;
@@ -94,7 +94,7 @@ impl ScalingRequest<'_> {
         for (what, is_suspended) in self
             .input
             .suspended_state
-            .parse::<BTreeMap<SuspendedScaling, bool>>()?
+            .parse::<BTreeMap<SuspendedScalingKind, bool>>()?
             .unwrap_or_default()
         {
             target.suspended.remove(&what);
@@ -200,7 +200,8 @@ impl ScalingRequest<'_> {
             created_at: now,
             ..ScheduledAction::default()
         });
-        let time = |member: &Member<f64>| member.get().map(|seconds| u64::from(*seconds as u32));
+        let time =
+            |member: &TrackedParameter<f64>| member.get().map(|seconds| u64::from(*seconds as u32));
         let mut schedule = ScheduledAction {
             expression: self.input.schedule.cloned().unwrap_or(old.expression),
             zone: self.input.timezone.cloned().or(old.zone),

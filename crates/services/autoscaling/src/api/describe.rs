@@ -2,25 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::{ApiCallError, Pager, by_position, date};
+use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position, date};
 use serde_json::{Value, json};
 
-use crate::api::request::ScalingRequest;
+use crate::api::request::AutoScalingApiRequest;
 use crate::model::{
     PolicyConfiguration, ScalableTarget, ScalingActivity, ScalingPolicy, ScheduledAction,
-    SuspendedScaling,
+    SuspendedScalingKind,
 };
 
 const PAGE_ITEMS_MAX: i64 = 50;
 
-impl ScalingRequest<'_> {
+impl AutoScalingApiRequest<'_> {
     pub(super) async fn describe_targets(&self) -> Result<Value, ApiCallError> {
         let shape = |target: &ScalableTarget| {
             let suspended = BTreeMap::from(
                 [
-                    SuspendedScaling::In,
-                    SuspendedScaling::Out,
-                    SuspendedScaling::Scheduled,
+                    SuspendedScalingKind::In,
+                    SuspendedScalingKind::Out,
+                    SuspendedScalingKind::Scheduled,
                 ]
                 .map(|what| (what, target.suspended.contains(&what))),
             );
@@ -147,8 +147,8 @@ impl ScalingRequest<'_> {
             .cloned()
             .unwrap_or(PAGE_ITEMS_MAX)
             .clamp(1, PAGE_ITEMS_MAX);
-        let (page, next) =
-            Pager::new(size.unsigned_abs(), &self.input.next_token)?.cut(by_position(items));
+        let (page, next) = TokenPageRequest::new(size.unsigned_abs(), &self.input.next_token)?
+            .cut(by_position(items));
         Ok(json!({ list: page, "NextToken": next }))
     }
 }

@@ -5,9 +5,9 @@ mod changes;
 mod describe;
 mod model;
 mod permissions;
-mod replicas;
+mod replica_auto_scaling;
 mod request;
 mod service;
 
-pub use replicas::WithReplicaScaling;
+pub use replica_auto_scaling::DynamoDbWithReplicaScaling;
 pub use service::AutoScalingService;

@@ -21,34 +21,34 @@ quorate_wire::operations! {
     ListTagsForResource: Read [ResourceARN] [];
 }
 
-use quorate_wire::frame::Member;
+use quorate_wire::framework::TrackedParameter;
 
 #[rustfmt::skip]
 pub struct Input {
-    pub(crate) end_time: Member<f64>,
-    pub(crate) max_capacity: Member<i64>,
-    pub(crate) max_results: Member<i64>,
-    pub(crate) min_capacity: Member<i64>,
-    pub(crate) next_token: Member<String>,
-    pub(crate) policy_name: Member<String>,
-    pub(crate) policy_names: Member<Vec<String>>,
-    pub(crate) policy_type: Member<String>,
-    pub(crate) resource_arn: Member<String>,
-    pub(crate) resource_id: Member<String>,
-    pub(crate) resource_ids: Member<Vec<String>>,
-    pub(crate) scalable_dimension: Member<String>,
-    pub(crate) scalable_target_action: Member<serde_json::Value>,
-    pub(crate) schedule: Member<String>,
-    pub(crate) scheduled_action_name: Member<String>,
-    pub(crate) scheduled_action_names: Member<Vec<String>>,
-    pub(crate) service_namespace: Member<String>,
-    pub(crate) start_time: Member<f64>,
-    pub(crate) step_scaling_policy_configuration: Member<serde_json::Value>,
-    pub(crate) suspended_state: Member<serde_json::Value>,
-    pub(crate) tag_keys: Member<Vec<String>>,
-    pub(crate) tags: Member<quorate_wire::frame::TagList>,
-    pub(crate) target_tracking_scaling_policy_configuration: Member<serde_json::Value>,
-    pub(crate) timezone: Member<String>,
+    pub(crate) end_time: TrackedParameter<f64>,
+    pub(crate) max_capacity: TrackedParameter<i64>,
+    pub(crate) max_results: TrackedParameter<i64>,
+    pub(crate) min_capacity: TrackedParameter<i64>,
+    pub(crate) next_token: TrackedParameter<String>,
+    pub(crate) policy_name: TrackedParameter<String>,
+    pub(crate) policy_names: TrackedParameter<Vec<String>>,
+    pub(crate) policy_type: TrackedParameter<String>,
+    pub(crate) resource_arn: TrackedParameter<String>,
+    pub(crate) resource_id: TrackedParameter<String>,
+    pub(crate) resource_ids: TrackedParameter<Vec<String>>,
+    pub(crate) scalable_dimension: TrackedParameter<String>,
+    pub(crate) scalable_target_action: TrackedParameter<serde_json::Value>,
+    pub(crate) schedule: TrackedParameter<String>,
+    pub(crate) scheduled_action_name: TrackedParameter<String>,
+    pub(crate) scheduled_action_names: TrackedParameter<Vec<String>>,
+    pub(crate) service_namespace: TrackedParameter<String>,
+    pub(crate) start_time: TrackedParameter<f64>,
+    pub(crate) step_scaling_policy_configuration: TrackedParameter<serde_json::Value>,
+    pub(crate) suspended_state: TrackedParameter<serde_json::Value>,
+    pub(crate) tag_keys: TrackedParameter<Vec<String>>,
+    pub(crate) tags: TrackedParameter<quorate_wire::framework::TagList>,
+    pub(crate) target_tracking_scaling_policy_configuration: TrackedParameter<serde_json::Value>,
+    pub(crate) timezone: TrackedParameter<String>,
 }
 
 quorate_wire::input! {

@@ -1,17 +1,17 @@
 //! The permissions that each operation needs. Auto scaling acts as an administrator, so its user must hold the permission to make
 //! the same changes by hand.
 
-use quorate_wire::access::RequiredPermission;
-use quorate_wire::access::{OwnerLookup, condition_keys};
-use quorate_wire::frame::ApiCallError;
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::RequiredPermission;
+use quorate_wire::call_permissions::{OwnerDataToFetch, condition_keys};
+use quorate_wire::framework::ApiCallError;
+use quorate_wire::model::OperationEnum;
 
 use crate::api::model::Op;
-use crate::api::request::ScalingRequest;
-use crate::dimension::{DimensionKind, ScalableCapacity};
+use crate::api::request::AutoScalingApiRequest;
+use crate::dimension::{DimensionKind, ResourceDimension};
 use crate::model::ScalableTarget;
 
-impl ScalingRequest<'_> {
+impl AutoScalingApiRequest<'_> {
     pub(super) fn needs(&self, operation: Op) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let region = self.region;
         let action = format!("application-autoscaling:{}", operation.name());
@@ -57,7 +57,7 @@ impl ScalingRequest<'_> {
         let need = need
             .key(
                 condition_keys::autoscaling::ServiceNamespace,
-                of.as_ref().map(ScalableCapacity::namespace),
+                of.as_ref().map(ResourceDimension::namespace),
             )
             .key(
                 condition_keys::autoscaling::ScalableDimension,
@@ -80,7 +80,7 @@ impl ScalingRequest<'_> {
         )
     }
 
-    fn by_hand(&self, of: &ScalableCapacity) -> RequiredPermission {
+    fn by_hand(&self, of: &ResourceDimension) -> RequiredPermission {
         let small = of.name().to_ascii_lowercase();
         let (action, resource) = match of.kind {
             DimensionKind::Reads | DimensionKind::Writes => {
@@ -99,7 +99,7 @@ impl ScalingRequest<'_> {
             format!("{}:{action}", of.namespace()),
             self.arn(of.namespace(), &resource),
         )
-        .looked_up(OwnerLookup::Resource);
+        .looked_up(OwnerDataToFetch::Resource);
         // Condition keys for instance classes and counts are unknown here, because auto scaling chooses those values later.
         if of.kind.is_throughput() {
             need
@@ -111,15 +111,15 @@ impl ScalingRequest<'_> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_wire::frame::ParsedCall;
-    use quorate_wire::service::VerifiedCall;
+    use quorate_wire::framework::ParsedOperationCall;
+    use quorate_wire::service::AuthenticatedApiCall;
 
     use super::*;
     use crate::AutoScalingService;
 
     #[test]
     fn scaling_needs_the_permission_to_scale_by_hand() {
-        let region = crate::ScalingRegion {
+        let region = crate::AutoScalingRegionContext {
             name: "us-east-1".parse().unwrap(),
             account: Default::default(),
             catalog: quorate_control::Catalog::in_memory(),
@@ -127,7 +127,7 @@ mod tests {
             minute_s: 60,
             metrics_delay_s: 0,
         };
-        let call = VerifiedCall {
+        let call = AuthenticatedApiCall {
             region: region.name.clone(),
             account: region.account.clone(),
             access_key: String::new(),
@@ -155,10 +155,11 @@ mod tests {
                 Op::PutScheduledAction,
             ] {
                 let members = body.as_object().unwrap().clone();
-                let input = &ParsedCall::<AutoScalingService>::new(&call, operation, members)
-                    .unwrap()
-                    .input;
-                let needs = ScalingRequest {
+                let input =
+                    &ParsedOperationCall::<AutoScalingService>::new(&call, operation, members)
+                        .unwrap()
+                        .input;
+                let needs = AutoScalingApiRequest {
                     region: &region,
                     input,
                 }

@@ -1,30 +1,30 @@
 //! The context of one Application Auto Scaling request: its parameters, and the scalable target that it names.
 
-use quorate_wire::frame::{ApiCallError, Member, TagChange, require};
+use quorate_wire::framework::{ApiCallError, TagChange, TrackedParameter, require};
 use serde_json::{Value, json};
 
 use quorate_control::{StoredRecord, Txn};
 
 use crate::api::model::Input;
-use crate::dimension::ScalableCapacity;
+use crate::dimension::ResourceDimension;
 use crate::model::ScalableTarget;
-use crate::region::ScalingRegion;
+use crate::region::AutoScalingRegionContext;
 
 /// The size limit of a scalable target's policies and schedules. Every process of a region holds a copy of the catalog.
 const TARGET_BYTES_MAX: usize = 64 << 10;
 pub(super) const NO_OBJECT: &str = "ObjectNotFoundException";
 
-pub(super) struct ScalingRequest<'a> {
-    pub(super) region: &'a ScalingRegion,
+pub(super) struct AutoScalingApiRequest<'a> {
+    pub(super) region: &'a AutoScalingRegionContext,
     pub(super) input: &'a Input,
 }
 
-impl ScalingRequest<'_> {
+impl AutoScalingApiRequest<'_> {
     pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiCallError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    pub(super) fn name(&self, member: &Member<String>) -> Result<String, ApiCallError> {
+    pub(super) fn name(&self, member: &TrackedParameter<String>) -> Result<String, ApiCallError> {
         let name = member.required()?.clone();
         require(
             (1..=256).contains(&name.len()) && !name.contains(char::is_control),
@@ -33,8 +33,8 @@ impl ScalingRequest<'_> {
         Ok(name)
     }
 
-    pub(super) fn scalable(&self) -> Result<ScalableCapacity, ApiCallError> {
-        ScalableCapacity::new(
+    pub(super) fn scalable(&self) -> Result<ResourceDimension, ApiCallError> {
+        ResourceDimension::new(
             self.input.service_namespace.required()?,
             self.input.resource_id.required()?,
             self.input.scalable_dimension.required()?,

@@ -3,31 +3,32 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use quorate_wire::access::RequiredPermission;
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+use quorate_wire::call_permissions::RequiredPermission;
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ServiceProtocol,
 };
 use serde_json::{Value, json};
 
 use quorate_control::retry;
-use quorate_wire::service::LocalOrUpstream;
+use quorate_wire::service::CallHandlingSide;
 
 use crate::api::model::{Input, Op};
-use crate::api::request::ScalingRequest;
+use crate::api::request::AutoScalingApiRequest;
 use crate::dimension::NAMESPACES;
 use crate::model::ID_PREFIX;
-use crate::region::ScalingRegion;
+use crate::region::AutoScalingRegionContext;
 use crate::scaler::scale;
 
 /// Application Auto Scaling, in all regions that this gateway serves.
 pub struct AutoScalingService {
-    pub(super) regions: Arc<[ScalingRegion]>,
+    pub(super) regions: Arc<[AutoScalingRegionContext]>,
 }
 
 impl AutoScalingService {
     /// Creates the Application Auto Scaling service, and starts a task for each region that scales the region's targets.
     #[must_use]
-    pub fn start(regions: Arc<[ScalingRegion]>) -> AutoScalingService {
+    pub fn start(regions: Arc<[AutoScalingRegionContext]>) -> AutoScalingService {
         for own in 0..regions.len() {
             tokio::spawn(scale(regions.clone(), own));
         }
@@ -36,16 +37,19 @@ impl AutoScalingService {
 
     fn read<'a>(
         &'a self,
-        parsed: &'a ParsedCall<'a, Self>,
-    ) -> Result<ScalingRequest<'a>, ApiCallError> {
-        Ok(ScalingRequest {
-            region: ScalingRegion::among(&self.regions, parsed.call.region.as_str())?,
+        parsed: &'a ParsedOperationCall<'a, Self>,
+    ) -> Result<AutoScalingApiRequest<'a>, ApiCallError> {
+        Ok(AutoScalingApiRequest {
+            region: AutoScalingRegionContext::among(&self.regions, parsed.call.region.as_str())?,
             input: &parsed.input,
         })
     }
 }
 
-async fn dispatch(operation: Op, request: ScalingRequest<'_>) -> Result<Value, ApiCallError> {
+async fn dispatch(
+    operation: Op,
+    request: AutoScalingApiRequest<'_>,
+) -> Result<Value, ApiCallError> {
     match operation {
         Op::RegisterScalableTarget => request.register().await,
         Op::DeregisterScalableTarget => request.deregister().await,
@@ -64,9 +68,9 @@ async fn dispatch(operation: Op, request: ScalingRequest<'_>) -> Result<Value, A
 
 quorate_wire::into_service!(AutoScalingService);
 
-impl FrameworkApi for AutoScalingService {
+impl FrameworkServiceSpec for AutoScalingService {
     const SIGNING_NAME: &'static str = "application-autoscaling";
-    const FORMAT: ApiFormat = ApiFormat::Json;
+    const FORMAT: ServiceProtocol = ServiceProtocol::Json;
     const CODES: ErrorCodeTable = ErrorCodeTable {
         unavailable: (
             StatusCode::INTERNAL_SERVER_ERROR,
@@ -77,34 +81,36 @@ impl FrameworkApi for AutoScalingService {
     type Op = Op;
     type Input = Input;
 
-    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
-        let is_ours = self.read(parsed).is_ok_and(|ScalingRequest { input, .. }| {
-            input
-                .service_namespace
-                .text()
-                .is_some_and(|name| NAMESPACES.contains(&name))
-                || input
-                    .resource_arn
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
+        let is_ours = self
+            .read(parsed)
+            .is_ok_and(|AutoScalingApiRequest { input, .. }| {
+                input
+                    .service_namespace
                     .text()
-                    .is_some_and(|arn| arn.contains(&format!("/{ID_PREFIX}")))
-        });
+                    .is_some_and(|name| NAMESPACES.contains(&name))
+                    || input
+                        .resource_arn
+                        .text()
+                        .is_some_and(|arn| arn.contains(&format!("/{ID_PREFIX}")))
+            });
         if is_ours {
-            LocalOrUpstream::Here
+            CallHandlingSide::Here
         } else {
-            LocalOrUpstream::There
+            CallHandlingSide::There
         }
     }
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read(parsed)?.needs(parsed.operation)
     }
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         retry(|| async { dispatch(parsed.operation, self.read(parsed)?).await })
             .await

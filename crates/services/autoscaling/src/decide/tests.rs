@@ -3,10 +3,10 @@
 use serde_json::json;
 
 use super::*;
-use crate::dimension::ScalableCapacity;
+use crate::dimension::ResourceDimension;
 use crate::model::{CapacityBounds, ScalingPolicy, ScheduledAction};
 
-const FOUR: CurrentCapacity = CurrentCapacity {
+const FOUR: ObservedCapacityState = ObservedCapacityState {
     present: 4,
     floor: 2,
     takes_changes: true,
@@ -21,7 +21,7 @@ fn half() -> TargetTrackingConfig {
 }
 
 fn readers() -> ScalableTarget {
-    let of = ScalableCapacity::new("rds", "cluster:c", "rds:cluster:ReadReplicaCount").unwrap();
+    let of = ResourceDimension::new("rds", "cluster:c", "rds:cluster:ReadReplicaCount").unwrap();
     let policy = |name: &str| {
         (
             name.to_owned(),
@@ -92,7 +92,7 @@ fn any_policy_grows_all_shrink_and_cooldowns_hold() {
         ],
         [None, Some(3), Some(5)]
     );
-    target.suspended.insert(SuspendedScaling::Out);
+    target.suspended.insert(SuspendedScalingKind::Out);
     assert_eq!(to(&target, 5, 3, 1), None);
 }
 
@@ -108,7 +108,7 @@ fn an_activity_of_a_dead_gateway_is_taken_on_only_if_it_had_no_effect() {
     );
     assert_eq!(
         next(
-            CurrentCapacity {
+            ObservedCapacityState {
                 present: 5,
                 is_ready: false,
                 ..FOUR
@@ -118,7 +118,7 @@ fn an_activity_of_a_dead_gateway_is_taken_on_only_if_it_had_no_effect() {
         None
     );
     assert_eq!(
-        next(CurrentCapacity { present: 5, ..FOUR }, 1),
+        next(ObservedCapacityState { present: 5, ..FOUR }, 1),
         Some(ActivityStatus::Successful)
     );
 }
@@ -269,9 +269,9 @@ fn a_cooldown_goes_by_direction_and_kind_and_counts_from_the_end_of_the_last_cha
 #[test]
 fn each_suspension_stops_only_its_own_direction() {
     for (suspension, expected) in [
-        (SuspendedScaling::In, [None, Some(5)]),
-        (SuspendedScaling::Out, [Some(3), None]),
-        (SuspendedScaling::Scheduled, [Some(3), Some(5)]),
+        (SuspendedScalingKind::In, [None, Some(5)]),
+        (SuspendedScalingKind::Out, [Some(3), None]),
+        (SuspendedScalingKind::Scheduled, [Some(3), Some(5)]),
     ] {
         let mut target = readers();
         target.suspended.insert(suspension);
@@ -330,7 +330,7 @@ fn missed_schedules_apply_in_the_order_of_their_times_unless_suspended() {
         apply_schedules(&mut target, now_s).unwrap();
         assert_eq!((target.min, target.max), expected, "at {now_s}");
     }
-    for suspended in [Some(SuspendedScaling::Scheduled), None] {
+    for suspended in [Some(SuspendedScalingKind::Scheduled), None] {
         target.suspended = suspended.into_iter().collect();
         apply_schedules(&mut target, 300).unwrap();
         assert_eq!((target.min, target.max), (1, 8));

@@ -3,14 +3,14 @@
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
 use quorate_sdk::new_uuid;
-use quorate_templates::value::merge;
-use quorate_templates::{ChangeAction, RemovalPolicy, ResourceChange, ResourceReplacement};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::frame::{ApiCallError, Reply, require};
+use quorate_templates::json_values::merge;
+use quorate_templates::{ChangeAction, RemovalPolicy, ReplacementRequirement, ResourceChange};
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::framework::{ApiCallError, OperationResult, require};
 use serde_json::{Value, json};
 
 use super::describe::definition_view;
-use super::request::StackRequest;
+use super::request::CloudFormationRequest;
 use super::stacks::require_updatable;
 use crate::model::{ChangeSet, Stack, StackDefinition, StackResource, StackStatus};
 
@@ -19,7 +19,7 @@ const CHANGE_SETS_MAX: usize = 50;
 /// The status reason of an empty change set. Tools match this exact message.
 const EMPTY: &str = "The submitted information didn't contain changes. Submit different information to create a change set.";
 
-impl StackRequest<'_> {
+impl CloudFormationRequest<'_> {
     fn find_change_set(
         &self,
         stack: &Stack,
@@ -43,7 +43,7 @@ impl StackRequest<'_> {
             "ChangeSet [{:.256}] does not exist",
             self.input.change_set_name.required_text()?
         );
-        Err(FrontDoorError {
+        Err(ApiListenerError {
             status: http::StatusCode::NOT_FOUND,
             code: "ChangeSetNotFound",
             message,
@@ -96,7 +96,7 @@ impl StackRequest<'_> {
         })
     }
 
-    pub(super) async fn create_change_set(&self) -> Reply {
+    pub(super) async fn create_change_set(&self) -> OperationResult {
         let input = self.input;
         let name = input.change_set_name.required_text()?;
         require(
@@ -157,7 +157,7 @@ impl StackRequest<'_> {
         Ok(json!({ "Id": set.arn, "StackId": stack.arn }))
     }
 
-    pub(super) async fn execute_change_set(&self) -> Reply {
+    pub(super) async fn execute_change_set(&self) -> OperationResult {
         let (stored, set) = self.change_set()?;
         let txn = Txn::new().require(&stored).require(&set);
         let mut stack = stored.record;
@@ -197,7 +197,7 @@ impl StackRequest<'_> {
         self.begin(stack, operation, status, txn).await
     }
 
-    pub(super) async fn delete_change_set(&self) -> Reply {
+    pub(super) async fn delete_change_set(&self) -> OperationResult {
         let stored = self.stack()?;
         if let Some(set) = self.find_change_set(&stored.record)? {
             self.region
@@ -208,7 +208,7 @@ impl StackRequest<'_> {
         Ok(json!({ "StackId": stored.record.arn }))
     }
 
-    pub(super) fn describe_change_set(&self) -> Reply {
+    pub(super) fn describe_change_set(&self) -> OperationResult {
         let (stack, set) = self.change_set()?;
         let resources = self.region.resources(&stack.record)?;
         let mut view = definition_view(&self.region.definition(&set.id)?.record);
@@ -229,7 +229,7 @@ impl StackRequest<'_> {
         Ok(view)
     }
 
-    pub(super) fn list_change_sets(&self) -> Reply {
+    pub(super) fn list_change_sets(&self) -> OperationResult {
         let stack = self.stack()?.record;
         let sets = stack
             .records::<ChangeSet>(self.region.view())?
@@ -291,14 +291,14 @@ fn change_view(
     };
     let policy = match change.action {
         ChangeAction::Remove => Some(fate.to_owned()),
-        _ => (change.replacement() != ResourceReplacement::False)
+        _ => (change.replacement() != ReplacementRequirement::False)
             .then(|| format!("ReplaceAnd{fate}")),
     };
     let details = change.properties.iter().map(|(name, replacement)| {
         let (evaluation, recreation) = match replacement {
-            ResourceReplacement::False => ("Static", "Never"),
-            ResourceReplacement::Conditional => ("Dynamic", "Conditionally"),
-            ResourceReplacement::True => ("Static", "Always"),
+            ReplacementRequirement::False => ("Static", "Never"),
+            ReplacementRequirement::Conditional => ("Dynamic", "Conditionally"),
+            ReplacementRequirement::True => ("Static", "Always"),
         };
         json!({
             "Evaluation": evaluation,

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use quorate_base::UnixMillis;
-use quorate_templates::value::{fields, items, merge, text};
-use quorate_templates::{Template, is_hidden, parse};
-use quorate_wire::frame::{ApiCallError, Pager, Reply, require};
+use quorate_templates::json_values::{fields, items, merge, text};
+use quorate_templates::{ValidatedTemplate, is_hidden, parse};
+use quorate_wire::framework::{ApiCallError, OperationResult, TokenPageRequest, require};
 use serde_json::{Value, json};
 
 use super::imports::identifier_summaries;
 use super::model::Op;
-use super::request::{StackRequest, has_iam_resources};
+use super::request::{CloudFormationRequest, has_iam_resources};
 use crate::error::StackError;
 use crate::model::{OnFailure, Stack, StackDefinition, StackEvent};
 
@@ -59,13 +59,17 @@ fn event_view(stack: &Stack, event: &StackEvent, time: &str) -> Value {
     })
 }
 
-impl StackRequest<'_> {
-    pub(super) fn page(&self, name: &str, all: impl IntoIterator<Item = (String, Value)>) -> Reply {
-        let (items, token) = Pager::new(PAGE, &self.input.next_token)?.cut(all);
+impl CloudFormationRequest<'_> {
+    pub(super) fn page(
+        &self,
+        name: &str,
+        all: impl IntoIterator<Item = (String, Value)>,
+    ) -> OperationResult {
+        let (items, token) = TokenPageRequest::new(PAGE, &self.input.next_token)?.cut(all);
         Ok(json!({ name: items, "NextToken": token }))
     }
 
-    fn stack_view(&self, stack: &Stack) -> Reply {
+    fn stack_view(&self, stack: &Stack) -> OperationResult {
         let outputs = stack.outputs.iter().map(|it| {
             json!({
                 "OutputKey": it.key,
@@ -89,7 +93,7 @@ impl StackRequest<'_> {
         Ok(view)
     }
 
-    pub(super) fn describe_stacks(&self) -> Reply {
+    pub(super) fn describe_stacks(&self) -> OperationResult {
         let stacks = match self.input.stack_name.non_empty() {
             Some(_) => vec![self.stack()?],
             None => self
@@ -103,7 +107,7 @@ impl StackRequest<'_> {
         self.page("Stacks", view.collect::<Result<Vec<_>, ApiCallError>>()?)
     }
 
-    pub(super) fn list_stacks(&self) -> Reply {
+    pub(super) fn list_stacks(&self) -> OperationResult {
         let statuses = self.input.stack_status_filter.items();
         let stacks = self.region.view().select(|stack: &Stack| {
             statuses.is_empty() || statuses.contains(&stack.reported_status())
@@ -120,7 +124,7 @@ impl StackRequest<'_> {
         )
     }
 
-    pub(super) fn describe_events(&self) -> Reply {
+    pub(super) fn describe_events(&self) -> OperationResult {
         let stack = self.stack()?.record;
         let newest_first = stack
             .records::<StackEvent>(self.region.view())?
@@ -133,7 +137,7 @@ impl StackRequest<'_> {
         self.page("StackEvents", newest_first)
     }
 
-    pub(super) fn describe_resources(&self, operation: Op) -> Reply {
+    pub(super) fn describe_resources(&self, operation: Op) -> OperationResult {
         let stack = self.stack()?.record;
         let requested = &self.input.logical_resource_id;
         let time = if operation == Op::DescribeStackResources {
@@ -170,7 +174,7 @@ impl StackRequest<'_> {
         }
     }
 
-    pub(super) fn get_template(&self) -> Reply {
+    pub(super) fn get_template(&self) -> OperationResult {
         let id = match self.input.change_set_name.get() {
             Some(_) => self.change_set()?.1.id,
             None => self.stack()?.record.definition,
@@ -184,10 +188,10 @@ impl StackRequest<'_> {
         Ok(json!({ "TemplateBody": body, "StagesAvailable": ["Original", "Processed"] }))
     }
 
-    pub(super) async fn summarize(&self) -> Reply {
+    pub(super) async fn summarize(&self) -> OperationResult {
         let document = match self.body().await? {
             Some(body) => parse(&body)
-                .and_then(|document| Template::check_form(&document).map(|()| document))
+                .and_then(|document| ValidatedTemplate::check_form(&document).map(|()| document))
                 .map_err(StackError::from)?,
             None => self
                 .region
@@ -215,7 +219,7 @@ impl StackRequest<'_> {
         }))
     }
 
-    pub(super) fn list_exports(&self) -> Reply {
+    pub(super) fn list_exports(&self) -> OperationResult {
         let stacks = self.region.view().table::<Stack>()?;
         let all = stacks.iter().flat_map(|stack| {
             stack.record.exports().map(|(name, value)| {
@@ -228,7 +232,7 @@ impl StackRequest<'_> {
         self.page("Exports", all)
     }
 
-    pub(super) fn list_imports(&self) -> Reply {
+    pub(super) fn list_imports(&self) -> OperationResult {
         let name = self.input.export_name.required_text()?;
         let stacks = self
             .region

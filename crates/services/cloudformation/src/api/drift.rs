@@ -1,13 +1,13 @@
 //! The calls that detect and show drift. Detection is synchronous: it is complete when the call returns.
 
 use quorate_control::{StoredRecord, Txn};
+use quorate_templates::json_values::text;
 use quorate_templates::types::PropertyDrift;
-use quorate_templates::value::text;
-use quorate_wire::frame::{ApiCallError, Reply, require};
+use quorate_wire::framework::{ApiCallError, OperationResult, require};
 use serde_json::{Value, json};
 
-use super::request::StackRequest;
-use crate::drift::{DriftDetection, ResourceDrift};
+use super::request::CloudFormationRequest;
+use crate::drift::{DriftDetectionRecord, ResourceDrift};
 use crate::model::{Stack, StackResource, StackStatus};
 
 /// The most detections that a stack keeps.
@@ -53,7 +53,7 @@ fn drift_view(stack: &Stack, resource: &StackResource, drift: &ResourceDrift) ->
     })
 }
 
-impl StackRequest<'_> {
+impl CloudFormationRequest<'_> {
     /// A stack that no operation is changing.
     fn resting_stack(&self) -> Result<StoredRecord<Stack>, ApiCallError> {
         let stored = self.stack()?;
@@ -91,15 +91,16 @@ impl StackRequest<'_> {
             .collect())
     }
 
-    pub(super) async fn detect_stack_drift(&self) -> Reply {
+    pub(super) async fn detect_stack_drift(&self) -> OperationResult {
         let stored = self.resting_stack()?;
         let stack = &stored.record;
         let resources = self.resources_named(stack, self.input.logical_resource_ids.items())?;
-        let (detection, mut txn) = DriftDetection::run(&self.client, stack, resources).await?;
-        let mut earlier = stack.records::<DriftDetection>(self.region.view())?;
+        let (detection, mut txn) =
+            DriftDetectionRecord::run(&self.client, stack, resources).await?;
+        let mut earlier = stack.records::<DriftDetectionRecord>(self.region.view())?;
         earlier.sort_by_key(|it| it.revision);
         for old in earlier.iter().rev().skip(DETECTIONS_MAX - 1) {
-            txn = txn.discard::<DriftDetection>(&old.id);
+            txn = txn.discard::<DriftDetectionRecord>(&old.id);
         }
         let id = stack.new_record_id();
         self.region
@@ -109,7 +110,7 @@ impl StackRequest<'_> {
         Ok(json!({ "StackDriftDetectionId": detection_id(&id) }))
     }
 
-    pub(super) async fn detect_resource_drift(&self) -> Reply {
+    pub(super) async fn detect_resource_drift(&self) -> OperationResult {
         let stored = self.resting_stack()?;
         let stack = &stored.record;
         let id = self.input.logical_resource_id.required_text()?.to_owned();
@@ -129,10 +130,10 @@ impl StackRequest<'_> {
         Ok(json!({ "StackResourceDrift": drift_view(stack, &resource, &drift) }))
     }
 
-    pub(super) fn describe_drift_detection(&self) -> Reply {
+    pub(super) fn describe_drift_detection(&self) -> OperationResult {
         let id = self.input.stack_drift_detection_id.required_text()?;
         let view = self.region.view();
-        let all = view.table::<DriftDetection>()?;
+        let all = view.table::<DriftDetectionRecord>()?;
         let missing =
             || ApiCallError::NotFound(format!("Drift detection [{id:.64}] does not exist"));
         let stored = all
@@ -174,7 +175,7 @@ impl StackRequest<'_> {
             .filter(|it| it.resource == resource.id))
     }
 
-    pub(super) fn describe_resource_drifts(&self) -> Reply {
+    pub(super) fn describe_resource_drifts(&self) -> OperationResult {
         let stack = self.stack()?.record;
         let statuses = self.input.stack_resource_drift_status_filters.items();
         let mut all = Vec::new();
@@ -189,17 +190,21 @@ impl StackRequest<'_> {
     }
 
     /// A stack's `DriftInformation`.
-    pub(super) fn stack_drift(&self, stack: &Stack) -> Reply {
-        let all = stack.records::<DriftDetection>(self.region.view())?;
+    pub(super) fn stack_drift(&self, stack: &Stack) -> OperationResult {
+        let all = stack.records::<DriftDetectionRecord>(self.region.view())?;
         let last = all.iter().max_by_key(|it| it.revision).map(|it| &it.record);
         Ok(json!({
-            "StackDriftStatus": last.map_or("NOT_CHECKED", DriftDetection::status),
+            "StackDriftStatus": last.map_or("NOT_CHECKED", DriftDetectionRecord::status),
             "LastCheckTimestamp": last.map(|it| it.at.to_iso8601()),
         }))
     }
 
     /// A resource's `DriftInformation`.
-    pub(super) fn resource_drift(&self, stack: &Stack, resource: &StackResource) -> Reply {
+    pub(super) fn resource_drift(
+        &self,
+        stack: &Stack,
+        resource: &StackResource,
+    ) -> OperationResult {
         let last = self.last_drift(stack, resource)?;
         Ok(json!({
             "StackResourceDriftStatus": last.as_ref().map_or("NOT_CHECKED", ResourceDrift::status),

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_templates::types::ResourceType;
-use quorate_templates::value::{fields, items, text};
-use quorate_templates::{ChangeAction, DeclaredResource, RemovalPolicy, ResourceChange, Template};
-use quorate_wire::frame::{ApiCallError, require};
+use quorate_templates::json_values::{fields, items, text};
+use quorate_templates::types::ResourceTypeDefinition;
+use quorate_templates::{
+    ChangeAction, DeclaredResource, RemovalPolicy, ResourceChange, ValidatedTemplate,
+};
+use quorate_wire::framework::{ApiCallError, require};
 use serde_json::{Value, json};
 
-use super::request::StackRequest;
+use super::request::CloudFormationRequest;
 use crate::error::StackError;
 use crate::model::{ResourceImports, STACK_TYPE, Stack, StackDefinition};
 use crate::read_resources::describe;
@@ -20,7 +22,7 @@ pub(super) fn identifier_summaries(document: &Value) -> Vec<Value> {
         ids.entry(text(&resource["Type"])).or_default().push(id);
     }
     let summary = |(kind, ids): (String, _)| {
-        let identifier = ResourceType::named(&kind)?.import_identifier()?;
+        let identifier = ResourceTypeDefinition::named(&kind)?.import_identifier()?;
         Some(
             json!({ "ResourceType": kind, "LogicalResourceIds": ids, "ResourceIdentifiers": [identifier] }),
         )
@@ -29,15 +31,15 @@ pub(super) fn identifier_summaries(document: &Value) -> Vec<Value> {
 }
 
 fn custom_name(
-    template: &Template<'_>,
-    own: &ResourceType,
+    template: &ValidatedTemplate<'_>,
+    own: &ResourceTypeDefinition,
     id: &str,
 ) -> Result<Option<String>, StackError> {
     let name = own.custom_name(&template.preview(id, &BTreeMap::new())?);
     Ok(name.filter(|name| !name.contains("{{resolve:")))
 }
 
-impl StackRequest<'_> {
+impl CloudFormationRequest<'_> {
     /// The resources that a change set with these changes imports.
     pub(super) async fn imports(
         &self,
@@ -93,7 +95,7 @@ impl StackRequest<'_> {
             };
             for declared in added.into_iter().filter(is_retained) {
                 if let Some(own) =
-                    ResourceType::named(&declared.kind).filter(|own| own.id.is_none())
+                    ResourceTypeDefinition::named(&declared.kind).filter(|own| own.id.is_none())
                     && let Some(name) = custom_name(&template, own, &declared.id)?
                     && self.is_free(own, &name).await?
                 {
@@ -115,7 +117,11 @@ impl StackRequest<'_> {
     }
 
     /// Whether a resource exists. An error if it belongs to a stack.
-    async fn is_free(&self, own: &ResourceType, identifier: &str) -> Result<bool, StackError> {
+    async fn is_free(
+        &self,
+        own: &ResourceTypeDefinition,
+        identifier: &str,
+    ) -> Result<bool, StackError> {
         let identity = own.imported_identity(identifier);
         let exists = describe(&self.client, own, &identity, &json!({}))
             .await?
@@ -130,7 +136,7 @@ impl StackRequest<'_> {
         &self,
         requested: &Value,
         added: &[&'t DeclaredResource],
-        template: &Template<'_>,
+        template: &ValidatedTemplate<'_>,
         definition: &StackDefinition,
     ) -> Result<(&'t DeclaredResource, String), ApiCallError> {
         let (id, kind) = (
@@ -145,7 +151,7 @@ impl StackRequest<'_> {
                     "The template adds no resource {id:.255} of the type {kind:.255} to the stack."
                 ))
             })?;
-        let own = ResourceType::named(&kind);
+        let own = ResourceTypeDefinition::named(&kind);
         let (own, key) = own
             .and_then(|own| Some((own, own.import_identifier()?)))
             .ok_or_else(|| {

@@ -2,19 +2,19 @@
 
 use quorate_control::Txn;
 use quorate_templates::StackPolicy;
-use quorate_wire::frame::{ApiCallError, Member, Reply, require};
+use quorate_wire::framework::{ApiCallError, OperationResult, TrackedParameter, require};
 use serde_json::json;
 
-use super::request::StackRequest;
+use super::request::CloudFormationRequest;
 use crate::definition::fetch;
 use crate::error::StackError;
 use crate::model::Stack;
 
-impl StackRequest<'_> {
+impl CloudFormationRequest<'_> {
     async fn read_policy(
         &self,
-        body: &Member<String>,
-        url: &Member<String>,
+        body: &TrackedParameter<String>,
+        url: &TrackedParameter<String>,
     ) -> Result<Option<String>, ApiCallError> {
         let body = match (body.non_empty(), url.non_empty()) {
             (Some(_), Some(_)) => {
@@ -51,8 +51,9 @@ impl StackRequest<'_> {
     /// Whether an update sets or overrides a policy, which takes the permission `SetStackPolicy`.
     pub(super) fn changes_policy(&self, stack: Option<&Stack>) -> bool {
         let input = self.input;
-        let is_given =
-            |members: [&Member<String>; 2]| members.iter().any(|it| it.non_empty().is_some());
+        let is_given = |members: [&TrackedParameter<String>; 2]| {
+            members.iter().any(|it| it.non_empty().is_some())
+        };
         is_given([&input.stack_policy_body, &input.stack_policy_url])
             || (stack.is_some_and(|it| it.policy.is_some())
                 && is_given([
@@ -61,7 +62,7 @@ impl StackRequest<'_> {
                 ]))
     }
 
-    pub(super) async fn set_policy(&self) -> Reply {
+    pub(super) async fn set_policy(&self) -> OperationResult {
         let mut stored = self.stack()?;
         require(stored.record.deleted_at.is_none(), || {
             "The stack is deleted.".into()
@@ -75,7 +76,7 @@ impl StackRequest<'_> {
         Ok(json!({}))
     }
 
-    pub(super) fn get_policy(&self) -> Reply {
+    pub(super) fn get_policy(&self) -> OperationResult {
         let stack = self.stack()?.record;
         // The id keeps the result's element, which the SDKs need also if there is no policy.
         Ok(json!({ "StackId": stack.arn, "StackPolicyBody": stack.policy }))

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use quorate_control::StoredRecord;
-use quorate_sdk::Client;
-use quorate_templates::value::{fields, is_true, text};
+use quorate_sdk::RegionApiClient;
+use quorate_templates::json_values::{fields, is_true, text};
 use quorate_templates::{ResourceChange, changes};
-use quorate_wire::access::{AllowRequirement, RequiredPermission, condition_keys, pass_role};
-use quorate_wire::frame::{ApiCallError, require};
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::{
+    ExplicitAllowRequirement, RequiredPermission, condition_keys, pass_role,
+};
+use quorate_wire::framework::{ApiCallError, require};
+use quorate_wire::model::OperationEnum;
 use quorate_wire::tags::check_tag_map;
 use serde_json::Value;
 
@@ -17,12 +19,12 @@ use crate::definition::{fetch, prepare};
 use crate::error::StackError;
 use crate::model::{ChangeSet, Stack, StackDefinition, StackResource, StackStatus};
 use crate::read_resources::read_inherent;
-use crate::region::StackRegion;
+use crate::region::CloudFormationRegion;
 
-pub(super) struct StackRequest<'a> {
-    pub(super) region: &'a StackRegion,
+pub(super) struct CloudFormationRequest<'a> {
+    pub(super) region: &'a CloudFormationRegion,
     pub(super) input: &'a Input,
-    pub(super) client: Client,
+    pub(super) client: RegionApiClient,
     /// The region that the request is signed for, if it is another than the one that serves it.
     pub(super) claimed_region: Option<String>,
 }
@@ -32,7 +34,7 @@ pub(super) fn has_iam_resources(document: &Value) -> bool {
         .any(|(_, resource)| text(&resource["Type"]).starts_with("AWS::IAM::"))
 }
 
-impl StackRequest<'_> {
+impl CloudFormationRequest<'_> {
     pub(super) fn find_stack(&self) -> Result<Option<StoredRecord<Stack>>, ApiCallError> {
         if let Some(name) = self.input.stack_name.non_empty() {
             return Ok(self.region.find(name)?);
@@ -127,7 +129,7 @@ impl StackRequest<'_> {
         ] {
             if applies {
                 let need = needs[0].for_action(format!("cloudformation:{dependent}"));
-                needs.push(need.demanding(AllowRequirement::AllowIfStrict));
+                needs.push(need.demanding(ExplicitAllowRequirement::AllowIfStrict));
             }
         }
         needs.extend(

@@ -6,29 +6,37 @@ use bytes::Bytes;
 use http::Response;
 use quorate_base::RegionName;
 use quorate_control::retry;
-use quorate_sdk::{CallDestination, CallerIdentity, run_jobs};
-use quorate_templates::value::{fields, text};
-use quorate_wire::access::{ApiOperation, ContextDepth, RequiredPermission, RequiredPermissions};
-use quorate_wire::error::{FrontDoorError, bad};
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall, Reply,
+use quorate_sdk::{CallRouting, DelegatedIdentity, run_jobs};
+use quorate_templates::json_values::{fields, text};
+use quorate_wire::call_permissions::{
+    AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
 };
-use quorate_wire::model::Operations;
-use quorate_wire::service::{ApiResponseFuture, AwsService, LocalOrUpstream, VerifiedCall};
+use quorate_wire::error::{ApiListenerError, bad};
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
+    ParsedOperationCall, ServiceProtocol,
+};
+use quorate_wire::model::OperationEnum;
+use quorate_wire::service::{
+    ApiResponseFuture, AuthenticatedApiCall, AwsService, CallHandlingSide,
+};
 use quorate_wire::sigv4::CredentialScope;
 use quorate_wire::xml::XmlElement;
 use serde_json::{Value, json};
 
 use super::model::{Input, Op};
-use super::request::StackRequest;
-use crate::region::StackRegion;
+use super::request::CloudFormationRequest;
+use crate::region::CloudFormationRegion;
 
 const NAME: &str = "cloudformation";
 
-struct StackRegions(Vec<Arc<StackRegion>>);
+struct StackRegions(Vec<Arc<CloudFormationRegion>>);
 
 impl StackRegions {
-    fn region(&self, call: &VerifiedCall) -> Result<&Arc<StackRegion>, ApiCallError> {
+    fn region(
+        &self,
+        call: &AuthenticatedApiCall,
+    ) -> Result<&Arc<CloudFormationRegion>, ApiCallError> {
         self.0
             .iter()
             .find(|region| region.client.region == call.region)
@@ -39,13 +47,13 @@ impl StackRegions {
 
     async fn read<'a>(
         &'a self,
-        parsed: &'a ParsedCall<'_, Self>,
-    ) -> Result<StackRequest<'a>, ApiCallError> {
+        parsed: &'a ParsedOperationCall<'_, Self>,
+    ) -> Result<CloudFormationRequest<'a>, ApiCallError> {
         let region = self.region(parsed.call)?;
         region.catalog.current_view().await?;
         let scope = CredentialScope::peek(&parsed.call.target, &parsed.call.headers);
         let claimed = scope.and_then(|scope| scope.region.parse::<RegionName>().ok());
-        Ok(StackRequest {
+        Ok(CloudFormationRequest {
             claimed_region: claimed
                 .filter(|it| *it != region.client.region)
                 .map(|it| it.to_string()),
@@ -53,12 +61,12 @@ impl StackRegions {
             input: &parsed.input,
             client: region
                 .client
-                .acting_as(CallerIdentity::of(parsed.call, NAME)),
+                .acting_as(DelegatedIdentity::of(parsed.call, NAME)),
         })
     }
 }
 
-async fn dispatch(operation: Op, request: StackRequest<'_>) -> Reply {
+async fn dispatch(operation: Op, request: CloudFormationRequest<'_>) -> OperationResult {
     match operation {
         Op::CreateStack => request.create_stack().await,
         Op::UpdateStack => request.update_stack().await,
@@ -108,10 +116,10 @@ fn element(name: &str, value: &Value) -> XmlElement {
     }
 }
 
-impl FrameworkApi for StackRegions {
+impl FrameworkServiceSpec for StackRegions {
     const SIGNING_NAME: &'static str = NAME;
-    const FORMAT: ApiFormat =
-        ApiFormat::Query("http://cloudformation.amazonaws.com/doc/2010-05-15/");
+    const FORMAT: ServiceProtocol =
+        ServiceProtocol::Query("http://cloudformation.amazonaws.com/doc/2010-05-15/");
     const CODES: ErrorCodeTable = ErrorCodeTable {
         not_found: bad("ValidationError"),
         conflict: bad("AlreadyExistsException"),
@@ -123,14 +131,14 @@ impl FrameworkApi for StackRegions {
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read(parsed).await?.needs(parsed.operation)
     }
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         let result =
             retry(|| async { dispatch(parsed.operation, self.read(parsed).await?).await }).await?;
@@ -143,7 +151,7 @@ pub struct CloudFormationService(StackRegions);
 
 impl CloudFormationService {
     /// Creates the service, and starts each region's stack jobs.
-    pub fn start(regions: impl IntoIterator<Item = StackRegion>) -> CloudFormationService {
+    pub fn start(regions: impl IntoIterator<Item = CloudFormationRegion>) -> CloudFormationService {
         let regions = Vec::from_iter(regions.into_iter().map(Arc::new));
         for region in &regions {
             tokio::spawn(run_jobs(region.catalog.clone(), region.clone()));
@@ -153,14 +161,14 @@ impl CloudFormationService {
 
     /// The external CloudFormation endpoint's response, if only that endpoint has the call's stack or change set. After any error,
     /// the call is served here.
-    async fn forward_if_external(&self, call: &VerifiedCall) -> Option<Response<Bytes>> {
+    async fn forward_if_external(&self, call: &AuthenticatedApiCall) -> Option<Response<Bytes>> {
         let region = self
             .0
             .region(call)
             .ok()
             .filter(|region| region.client.endpoints.forwards(NAME))?;
         let (operation, members) = StackRegions::decode(call).ok()?;
-        let parsed = ParsedCall::new(call, Op::parse(&operation)?, members).ok()?;
+        let parsed = ParsedOperationCall::new(call, Op::parse(&operation)?, members).ok()?;
         if self
             .0
             .read(&parsed)
@@ -181,7 +189,7 @@ impl CloudFormationService {
         };
         region
             .client
-            .routed(CallDestination::Forwarded)
+            .routed(CallRouting::Forwarded)
             .call(NAME, probe, &input)
             .await
             .ok()?;
@@ -189,8 +197,8 @@ impl CloudFormationService {
             .client
             .endpoints
             .send(
-                &CallerIdentity::of(call, NAME),
-                CallDestination::Forwarded,
+                &DelegatedIdentity::of(call, NAME),
+                CallRouting::Forwarded,
                 NAME,
                 call.clone(),
             )
@@ -206,29 +214,33 @@ impl AwsService for CloudFormationService {
 
     /// Decides whether a call is served here or forwarded. The forwarded endpoint does not know our stacks, so it gets no call
     /// that names one.
-    fn side(&self, call: &VerifiedCall) -> LocalOrUpstream {
+    fn side(&self, call: &AuthenticatedApiCall) -> CallHandlingSide {
         let Ok(region) = self.0.region(call) else {
-            return LocalOrUpstream::There;
+            return CallHandlingSide::There;
         };
         let name = StackRegions::decode(call)
             .ok()
             .and_then(|(_, members)| members.get("StackName").map(text));
         if name.is_some_and(|name| matches!(region.find(&name), Ok(Some(_)))) {
-            LocalOrUpstream::Here
+            CallHandlingSide::Here
         } else {
             self.0.side(call)
         }
     }
 
-    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
+    fn operation(&self, call: &AuthenticatedApiCall) -> Option<AuditedOperation> {
         self.0.operation(call)
     }
 
-    fn needs<'a>(&'a self, call: &'a VerifiedCall, depth: ContextDepth) -> RequiredPermissions<'a> {
+    fn needs<'a>(
+        &'a self,
+        call: &'a AuthenticatedApiCall,
+        depth: RequiredContextLevel,
+    ) -> PermissionsFuture<'a> {
         self.0.needs(call, depth)
     }
 
-    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
+    fn call(&self, call: AuthenticatedApiCall) -> ApiResponseFuture<'_> {
         Box::pin(async move {
             match self.forward_if_external(&call).await {
                 Some(answer) => answer,
@@ -237,7 +249,7 @@ impl AwsService for CloudFormationService {
         })
     }
 
-    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+    fn refuse(&self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
         self.0.refuse(request_id, error)
     }
 }

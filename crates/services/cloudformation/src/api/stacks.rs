@@ -2,16 +2,16 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
-use quorate_sdk::{CallerIdentity, new_uuid};
-use quorate_wire::frame::{ApiCallError, Reply, require};
-use quorate_wire::model::Operations;
+use quorate_sdk::{DelegatedIdentity, new_uuid};
+use quorate_wire::framework::{ApiCallError, OperationResult, require};
+use quorate_wire::model::OperationEnum;
 use serde_json::json;
 
 use super::model::Op;
-use super::request::StackRequest;
+use super::request::CloudFormationRequest;
 use crate::model::{ChangeSet, OnFailure, Stack, StackDefinition, StackOperation, StackStatus};
 
-fn stack_id(stack: &Stack) -> Reply {
+fn stack_id(stack: &Stack) -> OperationResult {
     Ok(json!({ "StackId": stack.arn }))
 }
 
@@ -41,7 +41,7 @@ pub(super) fn require_updatable(stack: &Stack) -> Result<(), ApiCallError> {
     )
 }
 
-impl StackRequest<'_> {
+impl CloudFormationRequest<'_> {
     pub(super) fn is_repeated(&self, stack: &Stack) -> bool {
         stack.operation.token.is_some()
             && stack.operation.token == self.input.client_request_token.cloned()
@@ -51,7 +51,7 @@ impl StackRequest<'_> {
         let input = self.input;
         Ok(StackOperation {
             id: new_uuid(),
-            actor: CallerIdentity {
+            actor: DelegatedIdentity {
                 role: input.role_arn.non_empty().map(str::to_owned).or(stack
                     .operation
                     .actor
@@ -90,7 +90,7 @@ impl StackRequest<'_> {
         mut operation: StackOperation,
         status: StackStatus,
         mut txn: Txn,
-    ) -> Reply {
+    ) -> OperationResult {
         if status == StackStatus::UpdateInProgress {
             // A failed stack may be updated only with rollback disabled. A rollback would also remove what the failed operation has
             // created.
@@ -132,7 +132,7 @@ impl StackRequest<'_> {
         definition: &StackDefinition,
         status: StackStatus,
         txn: Txn,
-    ) -> Reply {
+    ) -> OperationResult {
         stack.definition = stack.new_record_id();
         let txn = txn.put(&stack.definition, definition);
         let mut operation = self.operation(&stack)?;
@@ -142,7 +142,7 @@ impl StackRequest<'_> {
         self.begin(stack, operation, status, txn).await
     }
 
-    pub(super) async fn create_stack(&self) -> Reply {
+    pub(super) async fn create_stack(&self) -> OperationResult {
         match self.find_stack()? {
             Some(stored) if self.is_repeated(&stored.record) => stack_id(&stored.record),
             Some(stored) => Err(ApiCallError::Conflict(format!(
@@ -162,7 +162,7 @@ impl StackRequest<'_> {
         }
     }
 
-    pub(super) async fn update_stack(&self) -> Reply {
+    pub(super) async fn update_stack(&self) -> OperationResult {
         let stored = self.stack()?;
         let stack = &stored.record;
         if self.is_repeated(stack) {
@@ -182,7 +182,7 @@ impl StackRequest<'_> {
         .await
     }
 
-    pub(super) async fn delete_stack(&self) -> Reply {
+    pub(super) async fn delete_stack(&self) -> OperationResult {
         let Some(stored) = self.find_stack()?.filter(|it| {
             !matches!(
                 it.record.status,
@@ -218,7 +218,7 @@ impl StackRequest<'_> {
         .await
     }
 
-    pub(super) async fn roll_back(&self, operation: Op) -> Reply {
+    pub(super) async fn roll_back(&self, operation: Op) -> OperationResult {
         let stored = self.stack()?;
         let stack = &stored.record;
         require_root(stack)?;
@@ -248,7 +248,7 @@ impl StackRequest<'_> {
         .await
     }
 
-    pub(super) async fn protect(&self) -> Reply {
+    pub(super) async fn protect(&self) -> OperationResult {
         let mut stored = self.stack()?;
         require_root(&stored.record)?;
         require(

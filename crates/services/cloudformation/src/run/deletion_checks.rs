@@ -2,14 +2,14 @@
 //!
 //! Invariant: only this file makes a [`DeletionApproval`], and no resource is deleted without one.
 
-use quorate_templates::types::ResourceType;
+use quorate_templates::types::ResourceTypeDefinition;
 use quorate_templates::{
-    DeclaredResource, DeployedResource, RemovalPolicy, ResourceReplacement, StackPolicy,
-    UpdateAction,
+    DeclaredResource, DeployedResource, RemovalPolicy, ReplacementRequirement, StackPolicy,
+    StackPolicyUpdateAction,
 };
 use serde_json::Value;
 
-use super::deploy::ResourceProperties;
+use super::deploy::EvaluatedProperties;
 use super::job::StackJob;
 use crate::error::{Result, failed};
 use crate::model::{ChangeSet, StackResource, StackStatus};
@@ -34,7 +34,7 @@ impl StackJob<'_> {
     /// Refuses what the stack's policy does not let an update do to a resource that it had before.
     pub(super) fn check_policy(
         &self,
-        action: UpdateAction,
+        action: StackPolicyUpdateAction,
         resource: &StackResource,
     ) -> Result<()> {
         let stack = self.stack();
@@ -55,11 +55,11 @@ impl StackJob<'_> {
     pub(super) async fn choose(
         &self,
         declared: &DeclaredResource,
-        properties: &ResourceProperties,
+        properties: &EvaluatedProperties,
         mut records: Vec<StackResource>,
     ) -> Result<StackResource> {
         let new = self.new_resource(declared, &properties.actual);
-        let own = ResourceType::named(&declared.kind);
+        let own = ResourceTypeDefinition::named(&declared.kind);
         for present in &mut records {
             let read = || read_inherent(&self.client, present, &properties.actual);
             present.deployed.inherent = self.retry_while_unavailable(read).await?;
@@ -115,7 +115,7 @@ impl StackJob<'_> {
         };
         let stem = format!("{:.24}-{id:.64}", self.stack().name);
         match (
-            ResourceType::named(&declared.kind),
+            ResourceTypeDefinition::named(&declared.kind),
             self.stack().operation.imports.get(id),
         ) {
             (Some(own), Some(identifier)) => {
@@ -136,8 +136,8 @@ impl StackJob<'_> {
     ) -> Result<()> {
         let stack = self.stack();
         let holds_data =
-            ResourceType::named(&present.deployed.kind).is_some_and(|own| own.holds_data);
-        self.check_policy(UpdateAction::Replace, present)?;
+            ResourceTypeDefinition::named(&present.deployed.kind).is_some_and(|own| own.holds_data);
+        self.check_policy(StackPolicyUpdateAction::Replace, present)?;
         let refusal = if present.identity.name == new.identity.name {
             format!(
                 "CloudFormation cannot update a stack when a custom-named resource requires replacing, as {cause} does. Rename {} and update the stack again.",
@@ -167,7 +167,7 @@ impl StackJob<'_> {
         Ok(executed.is_none_or(|set| {
             let mut changes = set.record.changes.iter().flatten();
             changes.any(|it| {
-                it.id == resource.logical_id && it.replacement() != ResourceReplacement::False
+                it.id == resource.logical_id && it.replacement() != ReplacementRequirement::False
             })
         }))
     }
@@ -211,7 +211,8 @@ impl StackJob<'_> {
             RemovalPolicy::Snapshot => !resource.physical_id().is_empty(),
             RemovalPolicy::Delete => false,
         };
-        let own = ResourceType::named(&resource.deployed.kind).filter(|own| own.holds_data);
+        let own =
+            ResourceTypeDefinition::named(&resource.deployed.kind).filter(|own| own.holds_data);
         if let Some((own, successor)) = own.zip(successor)
             && resource.is_stable
             && self.describe(own, successor).await?.is_none()
@@ -233,7 +234,8 @@ impl StackJob<'_> {
     /// Refuses to delete a key that still encrypts a resource of the stack, whatever the template says.
     async fn require_unused(&self, key: &StackResource, kept: &[StackResource]) -> Result<()> {
         for user in kept.iter().filter(|it| !it.applied.is_null()) {
-            if let Some(own) = ResourceType::named(&user.deployed.kind).filter(|own| own.holds_data)
+            if let Some(own) =
+                ResourceTypeDefinition::named(&user.deployed.kind).filter(|own| own.holds_data)
                 && let Some((id, found)) = key
                     .identity
                     .id
@@ -258,7 +260,7 @@ impl StackJob<'_> {
         // An update that failed without a rollback may not have reached the resource with its new policy.
         let latest = self.region.definition(&self.stack().definition)?;
         let latest = &latest.record.document["Resources"][&resource.logical_id]["DeletionPolicy"];
-        Ok(match ResourceType::named(&deployed.kind) {
+        Ok(match ResourceTypeDefinition::named(&deployed.kind) {
             _ if latest == "Retain" => RemovalPolicy::Retain,
             _ if latest == "Snapshot" && deployed.on_delete == RemovalPolicy::Delete => {
                 RemovalPolicy::Snapshot

@@ -6,31 +6,32 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use quorate_control::Txn;
-use quorate_templates::types::ResourceType;
-use quorate_templates::value::{differing, is_same};
+use quorate_templates::json_values::{differing, is_same};
+use quorate_templates::types::ResourceTypeDefinition;
 use quorate_templates::{
-    DeclaredResource, DeploymentSchedule, ResourceAttributes, Template, UpdateAction,
+    DeclaredResource, DeploymentSchedule, ResourceAttributeValues, StackPolicyUpdateAction,
+    ValidatedTemplate,
 };
 use serde_json::{Value, json};
 
 use super::job::StackJob;
 use super::provider::ResourceProvider;
 use crate::error::{Result, failed};
-use crate::model::{NOT_ROLLED_BACK, RollbackState, StackResource, StackStatus};
+use crate::model::{NOT_ROLLED_BACK, ResourceRollbackData, StackResource, StackStatus};
 
 /// The resources of a stack that this run has deployed.
 #[derive(Default)]
-struct DeployProgress {
-    attributes: BTreeMap<String, ResourceAttributes>,
+struct DeployedResources {
+    attributes: BTreeMap<String, ResourceAttributeValues>,
     /// The attributes as they would be if the forwarded endpoint updated its resources in place.
-    intended_attributes: BTreeMap<String, ResourceAttributes>,
+    intended_attributes: BTreeMap<String, ResourceAttributeValues>,
     record_ids: BTreeMap<String, String>,
     /// The parameter groups that this operation has changed, and the clusters that use them.
     retuned: BTreeSet<String>,
 }
 
 /// A resource's evaluated properties.
-pub(super) struct ResourceProperties {
+pub(super) struct EvaluatedProperties {
     pub(super) actual: Value,
     /// The same with the attributes that AWS would have kept. An emulator recreates a resource for any change, and its new name or
     /// id must replace nothing of ours.
@@ -41,7 +42,7 @@ pub(super) struct ResourceProperties {
 struct ResourceDeployment<'t> {
     declared: &'t DeclaredResource,
     position: usize,
-    properties: Result<ResourceProperties>,
+    properties: Result<EvaluatedProperties>,
     /// The records of the logical id. It has several while it is being replaced.
     records: Vec<StackResource>,
     depends_on: BTreeSet<String>,
@@ -49,10 +50,10 @@ struct ResourceDeployment<'t> {
     is_retuned: bool,
 }
 
-impl DeployProgress {
+impl DeployedResources {
     fn assign<'t>(
         &self,
-        template: &Template<'_>,
+        template: &ValidatedTemplate<'_>,
         (position, declared): (usize, &'t DeclaredResource),
         records: Vec<StackResource>,
     ) -> ResourceDeployment<'t> {
@@ -62,7 +63,7 @@ impl DeployProgress {
         };
         let properties = evaluate(&self.attributes).and_then(|actual| {
             let intended = evaluate(&self.intended_attributes)?;
-            Ok(ResourceProperties { actual, intended })
+            Ok(EvaluatedProperties { actual, intended })
         });
         let dependencies = declared.depends_on.iter();
         ResourceDeployment {
@@ -92,7 +93,7 @@ impl StackJob<'_> {
         }
         for (id, resource) in self.region.resources(self.stack())? {
             if !template.resources.iter().any(|declared| declared.id == id) {
-                self.check_policy(UpdateAction::Delete, &resource)?;
+                self.check_policy(StackPolicyUpdateAction::Delete, &resource)?;
             }
         }
         let attributes = self.deploy_all(&template).await?;
@@ -106,12 +107,12 @@ impl StackJob<'_> {
     /// Deploys independent resources side by side. After a failure, those that have begun come to their end.
     async fn deploy_all(
         &self,
-        template: &Template<'_>,
-    ) -> Result<BTreeMap<String, ResourceAttributes>> {
+        template: &ValidatedTemplate<'_>,
+    ) -> Result<BTreeMap<String, ResourceAttributeValues>> {
         let mut records = self.region.records_by_logical_id(self.stack())?;
         let mut schedule = DeploymentSchedule::new(&template.resources);
         let mut running = FuturesUnordered::new();
-        let mut progress = DeployProgress::default();
+        let mut progress = DeployedResources::default();
         let mut failures = Vec::new();
         loop {
             // A rollback puts back as much as it can.
@@ -131,8 +132,8 @@ impl StackJob<'_> {
             let id = &declared.id;
             match outcome {
                 Ok(resource) => {
-                    let own = ResourceType::named(&declared.kind);
-                    if (own.is_some_and(ResourceType::is_parameter_group)
+                    let own = ResourceTypeDefinition::named(&declared.kind);
+                    if (own.is_some_and(ResourceTypeDefinition::is_parameter_group)
                         && self.stack().has_just_updated(&resource))
                         || (is_retuned
                             && own.is_some_and(|own| own.parameter_group_property().is_some()))
@@ -173,9 +174,9 @@ impl StackJob<'_> {
             let is_renamed =
                 differing(&resource.deployed.properties, &properties.intended).any(is_name);
             let attributes = (!is_renamed).then(|| resource.deployed.attributes.clone());
-            resource.undo = Some(RollbackState {
+            resource.undo = Some(ResourceRollbackData {
                 attributes: attributes.unwrap_or_default(),
-                ..RollbackState::default()
+                ..ResourceRollbackData::default()
             });
         }
         let properties = properties.actual;
@@ -184,7 +185,7 @@ impl StackJob<'_> {
             && !is_passed_over
             && self.lacks_parameters(provider, &resource).await?;
         if is_edited || restarts {
-            self.check_policy(UpdateAction::Modify, &resource)?;
+            self.check_policy(StackPolicyUpdateAction::Modify, &resource)?;
         }
         resource.definition.clone_from(&self.stack().definition);
         resource.position = assignment.position;

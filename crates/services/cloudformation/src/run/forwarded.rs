@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_sdk::{CallDestination, Client};
-use quorate_templates::value::is_same;
+use quorate_sdk::{CallRouting, RegionApiClient};
+use quorate_templates::json_values::is_same;
 use quorate_templates::{DeclaredResource, REF};
 use quorate_wire::client::{at, text};
 use serde_json::{Value, json};
@@ -20,8 +20,8 @@ const ID: &str = "R";
 
 impl StackJob<'_> {
     /// A client for the forwarded endpoint. It does not use the stack's role, which seldom has CloudFormation permissions.
-    fn forwarded_client(&self) -> Client {
-        let mut client = self.client.routed(CallDestination::Forwarded);
+    fn forwarded_client(&self) -> RegionApiClient {
+        let mut client = self.client.routed(CallRouting::Forwarded);
         client.actor.role = None;
         client
     }

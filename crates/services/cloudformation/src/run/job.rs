@@ -6,17 +6,17 @@ use std::time::{Duration, Instant};
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, StoredRecord, Txn, View};
-use quorate_sdk::{Client, LeasedJobs};
+use quorate_sdk::{LeasedJobs, RegionApiClient};
 use serde_json::Value;
 
 use crate::error::{Result, StackError, failed};
 use crate::model::{Stack, StackResource, StackStatus};
-use crate::region::StackRegion;
+use crate::region::CloudFormationRegion;
 
 /// How long a call is retried while its API is unavailable.
 pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(300);
 
-impl LeasedJobs for StackRegion {
+impl LeasedJobs for CloudFormationRegion {
     const NAME: &'static str = "stacks";
     /// The ids of a stack and of the operation (such as an update) that runs on it.
     type Key = (String, String);
@@ -47,16 +47,19 @@ impl LeasedJobs for StackRegion {
 }
 
 pub(super) struct StackJob<'a> {
-    pub(super) region: &'a StackRegion,
+    pub(super) region: &'a CloudFormationRegion,
     pub(super) stored: StoredRecord<Stack>,
-    pub(super) client: Client,
+    pub(super) client: RegionApiClient,
 }
 
 impl<'a> StackJob<'a> {
-    pub(super) fn new(region: &'a StackRegion, stored: StoredRecord<Stack>) -> StackJob<'a> {
+    pub(super) fn new(
+        region: &'a CloudFormationRegion,
+        stored: StoredRecord<Stack>,
+    ) -> StackJob<'a> {
         StackJob {
             region,
-            client: region.client.acting_as(quorate_sdk::CallerIdentity {
+            client: region.client.acting_as(quorate_sdk::DelegatedIdentity {
                 source: stored.record.arn.clone(),
                 ..stored.record.operation.actor.clone()
             }),
@@ -156,7 +159,7 @@ impl<'a> StackJob<'a> {
     /// Makes an API call that is safe to repeat. None if the resource that it names does not exist.
     pub(super) async fn read(
         &self,
-        client: &Client,
+        client: &RegionApiClient,
         api: &str,
         operation: &str,
         input: &Value,

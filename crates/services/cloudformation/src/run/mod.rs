@@ -1,7 +1,7 @@
 //! The background job that runs a root stack's operation. All its state is in the catalog, so any gateway can resume it from any
 //! point.
 
-mod calls;
+mod apply_settings;
 mod cleanup;
 mod deletion_checks;
 mod deploy;

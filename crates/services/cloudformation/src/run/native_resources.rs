@@ -2,23 +2,27 @@
 
 use std::time::Instant;
 
-use quorate_sdk::{CallDestination, CallerIdentity};
+use quorate_sdk::{CallRouting, DelegatedIdentity};
 use quorate_templates::REF;
-use quorate_templates::types::{LiveResource, ResourceType, is_secret};
-use quorate_templates::value::{differing, merge, take};
+use quorate_templates::json_values::{differing, merge, take};
+use quorate_templates::types::{LiveResourceDescription, ResourceTypeDefinition, is_secret};
 use quorate_wire::client::{text, texts};
 use serde_json::{Value, json};
 
-use super::calls::{READY_WITHIN, says, unready_state};
+use super::apply_settings::{READY_WITHIN, says, unready_state};
 use super::deletion_checks::DeletionApproval;
 use super::job::StackJob;
 use super::refresh_references::OUTDATED;
 use crate::dynamic_references::resolve;
 use crate::error::{Result, StackError, failed};
-use crate::model::{NOT_ROLLED_BACK, RollbackState, StackResource, StackStatus};
+use crate::model::{NOT_ROLLED_BACK, ResourceRollbackData, StackResource, StackStatus};
 
 impl StackJob<'_> {
-    pub(super) fn settings(&self, own: &ResourceType, resource: &StackResource) -> Result<Value> {
+    pub(super) fn settings(
+        &self,
+        own: &ResourceTypeDefinition,
+        resource: &StackResource,
+    ) -> Result<Value> {
         let definition = self.region.definition(&self.stack().definition)?;
         let mut properties = resource.deployed.properties.clone();
         merge(&mut properties, &json!(resource.references.values));
@@ -28,7 +32,7 @@ impl StackJob<'_> {
 
     pub(super) async fn apply_own(
         &self,
-        own: &ResourceType,
+        own: &ResourceTypeDefinition,
         resource: &mut StackResource,
         is_retuned: bool,
     ) -> Result<()> {
@@ -51,7 +55,11 @@ impl StackJob<'_> {
         Ok(())
     }
 
-    async fn create(&self, own: &ResourceType, resource: &mut StackResource) -> Result<Value> {
+    async fn create(
+        &self,
+        own: &ResourceTypeDefinition,
+        resource: &mut StackResource,
+    ) -> Result<Value> {
         self.read_references(own, resource).await?;
         resource.wanted = self.settings(own, resource)?;
         if resource.applied.is_null() && resource.is_imported {
@@ -84,13 +92,13 @@ impl StackJob<'_> {
 
     async fn update(
         &self,
-        own: &ResourceType,
+        own: &ResourceTypeDefinition,
         resource: &mut StackResource,
         is_retuned: bool,
     ) -> Result<Value> {
-        resource.undo.get_or_insert_with(|| RollbackState {
+        resource.undo.get_or_insert_with(|| ResourceRollbackData {
             references: resource.references.clone(),
-            ..RollbackState::default()
+            ..ResourceRollbackData::default()
         });
         self.read_references(own, resource).await?;
         resource.wanted = self.settings(own, resource)?;
@@ -99,7 +107,8 @@ impl StackJob<'_> {
         for name in differing(&resource.applied, &resource.wanted) {
             resource.kept.remove(name);
         }
-        let live = LiveResource::described(self.wait_until_settled(own, resource).await?);
+        let live =
+            LiveResourceDescription::described(self.wait_until_settled(own, resource).await?);
         let former = own.read_before_update(&mut resource.applied, &resource.wanted, live);
         // A resumed job has already changed some settings.
         let first = &mut resource.undo.get_or_insert_default().settings;
@@ -113,7 +122,7 @@ impl StackJob<'_> {
         let found = self
             .put_into_effect(own, resource, has_new_parameters)
             .await?;
-        let live = LiveResource::described(found.clone()).with_pending_changes();
+        let live = LiveResourceDescription::described(found.clone()).with_pending_changes();
         if let Some(name) = own.abandoned_change(&former, &resource.wanted, &live) {
             resource.applied[name] = former[name].clone();
             return Err(failed(format!(
@@ -126,7 +135,7 @@ impl StackJob<'_> {
     /// Puts back what the update has changed. None if the resource is gone, and with it those changes.
     async fn roll_back(
         &self,
-        own: &ResourceType,
+        own: &ResourceTypeDefinition,
         resource: &mut StackResource,
     ) -> Result<Option<Value>> {
         let undo = resource.undo.clone();
@@ -201,7 +210,7 @@ impl StackJob<'_> {
     /// Sets the tags `aws:cloudformation:*`. As at AWS, that needs no permission.
     async fn set_system_tags(
         &self,
-        own: &ResourceType,
+        own: &ResourceTypeDefinition,
         resource: &mut StackResource,
     ) -> Result<()> {
         let stack = self.stack();
@@ -218,8 +227,8 @@ impl StackJob<'_> {
             // Other endpoints have no way to set them.
             && !(request.api == "secretsmanager" && self.client.endpoints.forwards(&request.api))
         {
-            let client = self.client.routed(CallDestination::Own).acting_as(
-                CallerIdentity::setting_system_tags(&self.client.actor.access_key),
+            let client = self.client.routed(CallRouting::Own).acting_as(
+                DelegatedIdentity::setting_system_tags(&self.client.actor.access_key),
             );
             self.send(&client, &request, &mut false).await?;
             resource.has_system_tags = true;
@@ -229,7 +238,7 @@ impl StackJob<'_> {
 
     pub(super) async fn delete_own(
         &self,
-        own: &ResourceType,
+        own: &ResourceTypeDefinition,
         resource: &mut StackResource,
         clearance: DeletionApproval,
     ) -> Result<()> {
@@ -290,7 +299,7 @@ impl StackJob<'_> {
     }
 }
 
-fn read_attributes(own: &ResourceType, found: &Value, resource: &mut StackResource) {
+fn read_attributes(own: &ResourceTypeDefinition, found: &Value, resource: &mut StackResource) {
     let identity = &resource.identity;
     let id = json!(identity.id.as_ref().unwrap_or(&identity.name));
     resource.deployed.attributes = [(REF.to_owned(), id)].into();

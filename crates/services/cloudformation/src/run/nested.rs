@@ -3,7 +3,7 @@
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 use quorate_templates::REF;
-use quorate_templates::value::{fields, items, text};
+use quorate_templates::json_values::{fields, items, text};
 use serde_json::json;
 
 use super::job::StackJob;

@@ -4,7 +4,7 @@ use quorate_base::{BoxedFuture, UnixMillis};
 use quorate_control::{CatalogError, Record, StoredRecord, Txn};
 
 use super::job::StackJob;
-use crate::drift::{DriftDetection, ResourceDrift};
+use crate::drift::{DriftDetectionRecord, ResourceDrift};
 use crate::model::{
     ChangeSet, NOT_ROLLED_BACK, OnFailure, Stack, StackDefinition, StackEvent, StackNameClaim,
     StackResource, StackStatus,
@@ -161,7 +161,7 @@ impl StackJob<'_> {
         let mut txn = Txn::new().discard::<StackNameClaim>(&stack.name);
         txn = discard(txn, stack.records::<StackDefinition>(view)?);
         txn = discard(txn, stack.records::<ChangeSet>(view)?);
-        txn = discard(txn, stack.records::<DriftDetection>(view)?);
+        txn = discard(txn, stack.records::<DriftDetectionRecord>(view)?);
         txn = discard(txn, stack.records::<ResourceDrift>(view)?);
         let mut deleted = view.select(|other: &Stack| other.deleted_at.is_some())?;
         deleted.sort_by_key(|other| other.record.deleted_at);

@@ -1,7 +1,7 @@
 //! CloudFormation's resource providers: they create each type of stack resource, or skip it.
 
-use quorate_templates::types::{ResourceIdentity, ResourceType};
-use quorate_templates::value::{set, text};
+use quorate_templates::json_values::{set, text};
+use quorate_templates::types::{ResourceTypeDefinition, StackResourceIdentifiers};
 use quorate_templates::{DeclaredResource, REF, SKIPPED};
 use quorate_wire::client::texts;
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ const NEVER_FORWARDED: [&str; 5] = [
 
 #[derive(Clone, Copy)]
 pub(super) enum ResourceProvider {
-    Own(&'static ResourceType),
+    Own(&'static ResourceTypeDefinition),
     Nested,
     SecretAttachment,
     /// The resource exists only as an entry in its stack, and nothing is created for it, as at AWS.
@@ -39,7 +39,8 @@ impl ResourceProvider {
             "AWS::CDK::Metadata" | "AWS::CloudFormation::WaitConditionHandle" => {
                 ResourceProvider::Inert
             }
-            _ => ResourceType::named(kind).map_or(ResourceProvider::Other, ResourceProvider::Own),
+            _ => ResourceTypeDefinition::named(kind)
+                .map_or(ResourceProvider::Other, ResourceProvider::Own),
         }
     }
 }
@@ -207,13 +208,13 @@ impl StackJob<'_> {
 
     /// Adds a database's address to a secret, and returns the secret's ARN.
     async fn attach_secret(&self, properties: &Value) -> Result<Value> {
-        let own = ResourceType::named(&text(&properties["TargetType"]))
+        let own = ResourceTypeDefinition::named(&text(&properties["TargetType"]))
             .filter(|own| own.api == "rds")
             .ok_or_else(|| failed("TargetType must be a DB instance or a DB cluster."))?;
         let target = StackResource {
-            identity: ResourceIdentity {
+            identity: StackResourceIdentifiers {
                 name: text(&properties["TargetId"]),
-                ..ResourceIdentity::default()
+                ..StackResourceIdentifiers::default()
             },
             ..StackResource::default()
         };

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_templates::types::{ResourceType, is_secret};
-use quorate_templates::value::{fields, set};
+use quorate_templates::json_values::{fields, set};
+use quorate_templates::types::{ResourceTypeDefinition, is_secret};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -19,7 +19,7 @@ impl StackJob<'_> {
     /// Resolves the references whose values the steps are planned with, and finds the secrets that have changed.
     pub(super) async fn read_references(
         &self,
-        own: &ResourceType,
+        own: &ResourceTypeDefinition,
         resource: &mut StackResource,
     ) -> Result<()> {
         let is_plain = |(name, value): &(&String, &Value)| !is_secret(name) && has_reference(value);
@@ -45,7 +45,7 @@ impl StackJob<'_> {
     /// have changed it in the engine.
     pub(super) async fn read_secrets(
         &self,
-        own: &ResourceType,
+        own: &ResourceTypeDefinition,
         resource: &mut StackResource,
     ) -> Result<()> {
         let wanted = self.settings(own, resource)?;

@@ -2,11 +2,11 @@
 
 use std::time::Instant;
 
-use quorate_templates::types::{ResourceApiRequest, ResourceType, applies_immediately};
+use quorate_templates::types::{ResourceApiRequest, ResourceTypeDefinition, applies_immediately};
 use quorate_wire::client::{at, text};
 use serde_json::{Value, json};
 
-use super::calls::READY_WITHIN;
+use super::apply_settings::READY_WITHIN;
 use super::job::StackJob;
 use super::provider::ResourceProvider;
 use crate::error::{Result, failed};
@@ -38,7 +38,7 @@ impl StackJob<'_> {
     /// `new_parameters`, the engine must take them.
     pub(super) async fn put_into_effect(
         &self,
-        own: &ResourceType,
+        own: &ResourceTypeDefinition,
         resource: &mut StackResource,
         has_new_parameters: bool,
     ) -> Result<Value> {
@@ -72,7 +72,7 @@ impl StackJob<'_> {
     /// The states of the parameter groups that a restart of this resource would apply, once none is being applied.
     async fn parameter_states(
         &self,
-        own: &ResourceType,
+        own: &ResourceTypeDefinition,
         resource: &StackResource,
     ) -> Result<Vec<String>> {
         let since = Instant::now();

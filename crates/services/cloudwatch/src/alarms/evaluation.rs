@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::{MaybeConflict, StoredRecord};
-use quorate_wire::frame::ApiCallError;
+use quorate_control::{ConflictAwareError, StoredRecord};
+use quorate_wire::framework::ApiCallError;
 
 use super::timing;
+use crate::alarms::evaluation_rule::AlarmEvaluationRule;
 use crate::alarms::notifications::change_state;
 use crate::alarms::record::{Alarm, AlarmState};
-use crate::alarms::rule::AlarmRule;
 use crate::region::CloudWatchRegion;
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -60,7 +60,7 @@ async fn evaluate_one(
 ) -> Result<u64, ApiCallError> {
     let alarm = &stored.record;
     // Skip an unsupported alarm: its StateReason already says why it is not evaluated.
-    let Ok((rule, plan)) = AlarmRule::of(&alarm.settings) else {
+    let Ok((rule, plan)) = AlarmEvaluationRule::of(&alarm.settings) else {
         return Ok(u64::MAX);
     };
     let step_s = plan.period_s.min(region.history.recorder.minute_s());
@@ -107,7 +107,7 @@ async fn has_too_few_samples(
     };
     let mut settings = alarm.settings.clone();
     settings["Statistic"] = "SampleCount".into();
-    let (rule, plan) = AlarmRule::of(&settings)?;
+    let (rule, plan) = AlarmEvaluationRule::of(&settings)?;
     let lines = plan
         .run(
             &region.history,
@@ -124,7 +124,7 @@ async fn has_too_few_samples(
 /// The alarm's new state, with its reason; none if its record stays unchanged. `periods` are newest first.
 fn decide_state(
     alarm: &Alarm,
-    rule: &AlarmRule,
+    rule: &AlarmEvaluationRule,
     periods: &[Option<f64>],
     now: UnixMillis,
 ) -> Option<(AlarmState, String)> {
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     /// A test rule that alarms on one period above 10, with the overrides in `changes`.
-    fn rule(changes: &Value) -> Result<AlarmRule, ApiCallError> {
+    fn rule(changes: &Value) -> Result<AlarmEvaluationRule, ApiCallError> {
         let mut settings = json!({
             "Namespace": "Shop", "MetricName": "m", "Statistic": "Sum", "Period": 60,
             "ComparisonOperator": "GreaterThanThreshold", "Threshold": 10, "EvaluationPeriods": 1,
@@ -151,7 +151,7 @@ mod tests {
         for (name, value) in changes.as_object().unwrap() {
             settings[name] = value.clone();
         }
-        Ok(AlarmRule::of(&settings)?.0)
+        Ok(AlarmEvaluationRule::of(&settings)?.0)
     }
 
     fn state(changes: &Value, periods: &[Option<f64>]) -> &'static str {

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, MaybeConflict, Record, StoredRecord, Txn, retry};
+use quorate_control::{CatalogError, ConflictAwareError, Record, StoredRecord, Txn, retry};
 
 use crate::alarms::record::{Alarm, AlarmHistory, AlarmState};
 use crate::region::CloudWatchRegion;

@@ -35,10 +35,10 @@ impl Record for Alarm {
 
 /// The last things that happened to an alarm, newest first. Id in the catalog: the alarm's name.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct AlarmHistory(pub(crate) VecDeque<HistoryItem>);
+pub(crate) struct AlarmHistory(pub(crate) VecDeque<AlarmHistoryItem>);
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct HistoryItem {
+pub(crate) struct AlarmHistoryItem {
     pub(crate) at: UnixMillis,
     /// `HistoryItemType`.
     pub(crate) kind: String,
@@ -65,7 +65,7 @@ impl AlarmHistory {
             .as_ref()
             .map(|stored| stored.record.clone())
             .unwrap_or_default();
-        history.0.push_front(HistoryItem {
+        history.0.push_front(AlarmHistoryItem {
             at: UnixMillis::now(),
             kind: kind.to_owned(),
             summary,

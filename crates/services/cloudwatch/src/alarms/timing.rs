@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde_json::Value;
 
 const DAY_S: i64 = 86_400;

@@ -1,13 +1,13 @@
 //! The operations on alarms.
 
-use quorate_wire::frame::{ApiCallError, Pager, by_position, require};
+use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position, require};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
 
-use crate::alarms::{Alarm, AlarmHistory, AlarmRule, AlarmState, change_state};
+use crate::alarms::{Alarm, AlarmEvaluationRule, AlarmHistory, AlarmState, change_state};
 use crate::api::request::CloudWatchRequest;
 use crate::query::MetricShape;
 
@@ -31,7 +31,7 @@ impl CloudWatchRequest<'_> {
         })?;
         let settings = self.settings()?;
         let now = UnixMillis::now();
-        let reason = match AlarmRule::of(&settings) {
+        let reason = match AlarmEvaluationRule::of(&settings) {
             Ok(_) => UNCHECKED.to_owned(),
             Err(why) => format!(
                 "Unchecked: Quorate does not evaluate this alarm: {why} Only SetAlarmState changes its state."
@@ -168,8 +168,8 @@ impl CloudWatchRequest<'_> {
             && relatives.iter().all(|name| name.non_empty().is_none())
     }
 
-    fn pager(&self) -> Result<Pager, ApiCallError> {
-        Pager::new(
+    fn pager(&self) -> Result<TokenPageRequest, ApiCallError> {
+        TokenPageRequest::new(
             self.input
                 .max_records
                 .within(1..=PAGE_ITEMS_MAX)?

@@ -2,7 +2,7 @@
 //! metric alarms, which may stop FIS experiments, and on the metrics that such alarms can watch.
 
 use quorate_control::{View, key_of};
-use quorate_wire::service::LocalOrUpstream;
+use quorate_wire::service::CallHandlingSide;
 
 use crate::alarms::{Alarm, alarm_name};
 use crate::api::model::{Input, Op};
@@ -13,7 +13,7 @@ fn is_foreign(namespace: Option<&str>) -> bool {
     service.is_some_and(|service| !["RDS", "DynamoDB", "ElastiCache"].contains(&service))
 }
 
-pub(super) fn side_of(view: &View, operation: Op, input: &Input) -> LocalOrUpstream {
+pub(super) fn side_of(view: &View, operation: Op, input: &Input) -> CallHandlingSide {
     let listed = input.alarm_names.items().iter().map(String::as_str);
     let mut names = listed
         .chain(input.alarm_name.text())
@@ -36,8 +36,8 @@ pub(super) fn side_of(view: &View, operation: Op, input: &Input) -> LocalOrUpstr
         _ => names.any(|name| view.entry(&key_of::<Alarm>(name)).is_some()),
     };
     if is_ours {
-        LocalOrUpstream::Here
+        CallHandlingSide::Here
     } else {
-        LocalOrUpstream::There
+        CallHandlingSide::There
     }
 }

@@ -2,13 +2,13 @@
 
 mod alarms;
 mod forwarding;
+mod insight_rule_report;
 mod model;
 mod permissions;
-mod protocol;
 mod put;
+mod query_protocol;
 mod reads;
 mod request;
-mod rule_report;
 mod service;
 
 pub use permissions::complete;

@@ -1,10 +1,10 @@
 //! The permissions that each operation needs. Metrics have no ARNs.
 
 use quorate_control::{CatalogError, View};
-use quorate_wire::access::RequiredPermission;
-use quorate_wire::access::condition_keys;
-use quorate_wire::frame::{ApiCallError, Member, require};
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::RequiredPermission;
+use quorate_wire::call_permissions::condition_keys;
+use quorate_wire::framework::{ApiCallError, TrackedParameter, require};
+use quorate_wire::model::OperationEnum;
 
 use crate::alarms::Alarm;
 use crate::alarms::alarm_name;
@@ -55,7 +55,7 @@ impl CloudWatchRequest<'_> {
                     &input.ok_actions,
                     &input.insufficient_data_actions,
                 ]
-                .map(Member::items)
+                .map(TrackedParameter::items)
                 .concat();
                 let configuration = input.action_configuration.get();
                 let switch = configuration.map(|it| &it["AlarmTagsPropagation"]["Enabled"]);

@@ -1,6 +1,6 @@
 //! `PutMetricData`.
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use quorate_wire::frame::{ApiCallError, Pager, by_position, require};
+use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -43,7 +43,8 @@ impl CloudWatchRequest<'_> {
             .into_keys()
             .filter(|metric| is_of_account && filter.admits(metric))
             .map(MetricShape::of);
-        let (page, next) = Pager::new(LISTED_MAX, &self.input.next_token)?.cut(by_position(found));
+        let (page, next) =
+            TokenPageRequest::new(LISTED_MAX, &self.input.next_token)?.cut(by_position(found));
         Ok(json!({ "Metrics": page, "NextToken": next }))
     }
 

@@ -1,6 +1,6 @@
 //! A parsed CloudWatch API call, with accessors for its request parameters.
 
-use quorate_wire::frame::{ApiCallError, TagChange};
+use quorate_wire::framework::{ApiCallError, TagChange};
 
 use crate::api::model::Input;
 use crate::query::MetricShape;

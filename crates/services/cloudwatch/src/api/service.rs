@@ -5,23 +5,24 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::StatusCode;
-use quorate_wire::access::RequiredPermission;
+use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ServiceProtocol,
 };
 use serde_json::Map;
 use serde_json::Value;
 
 use quorate_control::retry;
 use quorate_wire::cbor;
-use quorate_wire::protocol::Protocol;
-use quorate_wire::service::{LocalOrUpstream, VerifiedCall};
+use quorate_wire::protocol::AwsWireProtocol;
+use quorate_wire::service::{AuthenticatedApiCall, CallHandlingSide};
 
 use crate::alarms::{deliver, evaluate};
 use crate::api::forwarding::side_of;
 use crate::api::model::{Input, Op};
-use crate::api::protocol::{from_form, to_elements};
+use crate::api::query_protocol::{from_form, to_elements};
 use crate::api::request::CloudWatchRequest;
 use crate::region::CloudWatchRegion;
 
@@ -45,7 +46,10 @@ impl CloudWatchService {
         CloudWatchService { regions }
     }
 
-    fn region_of(&self, call: &VerifiedCall) -> Result<&Arc<CloudWatchRegion>, ApiCallError> {
+    fn region_of(
+        &self,
+        call: &AuthenticatedApiCall,
+    ) -> Result<&Arc<CloudWatchRegion>, ApiCallError> {
         let found = self
             .regions
             .iter()
@@ -60,7 +64,7 @@ impl CloudWatchService {
 
     fn read<'a>(
         &'a self,
-        parsed: &'a ParsedCall<'a, Self>,
+        parsed: &'a ParsedOperationCall<'a, Self>,
     ) -> Result<CloudWatchRequest<'a>, ApiCallError> {
         Ok(CloudWatchRequest {
             region: self.region_of(parsed.call)?,
@@ -69,12 +73,12 @@ impl CloudWatchService {
     }
 }
 
-fn protocol_of(call: &VerifiedCall) -> Protocol {
-    Protocol::of("monitoring", &call.target, &call.headers)
+fn protocol_of(call: &AuthenticatedApiCall) -> AwsWireProtocol {
+    AwsWireProtocol::of("monitoring", &call.target, &call.headers)
 }
 
 /// The decompressed request body. SDKs compress a large `PutMetricData`.
-fn unpacked(call: &VerifiedCall) -> Result<Bytes, ApiCallError> {
+fn unpacked(call: &AuthenticatedApiCall) -> Result<Bytes, ApiCallError> {
     if call
         .headers
         .get("content-encoding")
@@ -116,9 +120,9 @@ async fn dispatch(operation: Op, request: &CloudWatchRequest<'_>) -> Result<Valu
 
 quorate_wire::into_service!(CloudWatchService);
 
-impl FrameworkApi for CloudWatchService {
+impl FrameworkServiceSpec for CloudWatchService {
     const SIGNING_NAME: &'static str = "monitoring";
-    const FORMAT: ApiFormat = ApiFormat::Any(NAMESPACE);
+    const FORMAT: ServiceProtocol = ServiceProtocol::Any(NAMESPACE);
     const CODES: ErrorCodeTable = ErrorCodeTable {
         bad_token: bad("InvalidParameterValue"),
         not_found: (StatusCode::NOT_FOUND, "ResourceNotFound"),
@@ -129,9 +133,9 @@ impl FrameworkApi for CloudWatchService {
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         let body = unpacked(call)?;
-        if protocol_of(call) == Protocol::Cbor {
+        if protocol_of(call) == AwsWireProtocol::Cbor {
             let name = call.target.rsplit('/').next().unwrap_or_default();
             return Ok((
                 name.to_owned(),
@@ -139,7 +143,7 @@ impl FrameworkApi for CloudWatchService {
             ));
         }
         if call.headers.contains_key("x-amz-target") {
-            return ApiFormat::Json.decode(&VerifiedCall {
+            return ServiceProtocol::Json.decode(&AuthenticatedApiCall {
                 body,
                 ..call.clone()
             });
@@ -153,27 +157,27 @@ impl FrameworkApi for CloudWatchService {
         Ok((action.to_owned(), members))
     }
 
-    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
         self.region_of(parsed.call)
-            .map_or(LocalOrUpstream::There, |region| {
+            .map_or(CallHandlingSide::There, |region| {
                 side_of(region.catalog.view(), parsed.operation, &parsed.input)
             })
     }
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read(parsed)?.needs(parsed.operation)
     }
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         let request = self.read(parsed)?;
         let result = retry(|| dispatch(parsed.operation, &request)).await?;
-        if protocol_of(parsed.call) != Protocol::Query {
+        if protocol_of(parsed.call) != AwsWireProtocol::Query {
             return Ok(OperationOutput::Json(result));
         }
         let mut elements = to_elements(&result);

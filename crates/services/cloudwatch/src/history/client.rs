@@ -5,39 +5,39 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
-use quorate_metrics::{Metric, MetricBatch, MetricRecorder, SampleSummary};
-use quorate_region::NodeInfo;
+use quorate_metrics::{MetricBatch, MetricIdentity, MetricRecorder, SampleSummary};
+use quorate_region::NodeContactInfo;
 use quorate_region::transport::RpcClient;
 
 use crate::errors::invalid_combination;
 use crate::history::replica::{CALL_TIMEOUT, NEWEST, READ, WRITE};
 
 /// The metric history of one region.
-pub struct MetricHistory {
-    /// The recorder of the services' own samples, which [`MetricHistory::send_samples`] sends to the voters.
+pub struct MetricHistoryClient {
+    /// The recorder of the services' own samples, which [`MetricHistoryClient::send_samples`] sends to the voters.
     pub recorder: MetricRecorder,
     /// The recorder of users' custom metrics. The lock ensures that each reply from the voters belongs to one caller.
     users: Mutex<MetricRecorder>,
-    voters: Vec<NodeInfo>,
+    voters: Vec<NodeContactInfo>,
     caller: Arc<RpcClient>,
 }
 
-impl MetricHistory {
+impl MetricHistoryClient {
     /// Creates a client for the metric history that these voters store.
     #[must_use]
     pub fn new(
         recorder: MetricRecorder,
-        voters: Vec<NodeInfo>,
+        voters: Vec<NodeContactInfo>,
         caller: Arc<RpcClient>,
-    ) -> Arc<MetricHistory> {
-        Arc::new(MetricHistory {
+    ) -> Arc<MetricHistoryClient> {
+        Arc::new(MetricHistoryClient {
             recorder,
             users: Mutex::default(),
             voters,
@@ -65,12 +65,15 @@ impl MetricHistory {
     }
 
     /// Sends a recorder's samples to the voters, and returns the metrics that they refused.
-    async fn send(&self, recorder: &MetricRecorder) -> Result<BTreeSet<Metric>, ApiCallError> {
+    async fn send(
+        &self,
+        recorder: &MetricRecorder,
+    ) -> Result<BTreeSet<MetricIdentity>, ApiCallError> {
         let batch = Arc::new(recorder.unstored());
         if batch.0.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let refused: Vec<BTreeSet<Metric>> = self.ask(WRITE, batch.clone()).await?;
+        let refused: Vec<BTreeSet<MetricIdentity>> = self.ask(WRITE, batch.clone()).await?;
         recorder.note_stored(&batch, UnixMillis::now().seconds());
         Ok(refused.into_iter().flatten().collect())
     }
@@ -78,7 +81,7 @@ impl MetricHistory {
     /// Stores a user's samples, each with its unit and the start of its period.
     pub(crate) async fn put(
         &self,
-        samples: Vec<(Metric, &'static str, u64, SampleSummary)>,
+        samples: Vec<(MetricIdentity, &'static str, u64, SampleSummary)>,
     ) -> Result<(), ApiCallError> {
         let mut held = self.users.lock().await;
         // Take the shared recorder, and put it back only on success. After a failure the API's client resends its samples, so the
@@ -99,7 +102,7 @@ impl MetricHistory {
 
     pub(crate) async fn read(
         &self,
-        metrics: BTreeSet<Metric>,
+        metrics: BTreeSet<MetricIdentity>,
         span_s: Range<u64>,
     ) -> Result<MetricBatch, ApiCallError> {
         let mut all = MetricBatch::default();

@@ -12,7 +12,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use quorate_metrics::{Metric, MetricBatch};
+use quorate_metrics::{MetricBatch, MetricIdentity};
 
 const MAGIC: &[u8; 8] = b"QMETRIC1";
 const HEADER_BYTES: usize = 9;
@@ -37,7 +37,7 @@ struct HourFileFrame {
     kind: u8,
 }
 
-pub(super) fn bucket_of(metric: &Metric) -> u8 {
+pub(super) fn bucket_of(metric: &MetricIdentity) -> u8 {
     let name = postcard::to_vec(metric).expect("a name is plain data");
     (crc32fast::hash(&name) % BUCKETS) as u8
 }

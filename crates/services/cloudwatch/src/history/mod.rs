@@ -5,6 +5,6 @@ mod hour_file;
 mod replica;
 mod store;
 
-pub use client::MetricHistory;
-pub use replica::MetricReplica;
+pub use client::MetricHistoryClient;
+pub use replica::MetricHistoryReplica;
 pub(crate) use store::KEPT_S;

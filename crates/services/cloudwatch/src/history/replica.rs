@@ -11,8 +11,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use quorate_base::UnixMillis;
-use quorate_metrics::Metric;
-use quorate_region::NodeInfo;
+use quorate_metrics::MetricIdentity;
+use quorate_region::NodeContactInfo;
 use quorate_region::transport::{RpcClient, RpcRouter};
 
 use crate::history::store::MetricStore;
@@ -27,17 +27,17 @@ const COMPARE_EVERY_MINUTES: u64 = 10;
 
 /// One voter's replica of the metric history. Cheap to clone.
 #[derive(Clone)]
-pub struct MetricReplica(Arc<MetricStore>);
+pub struct MetricHistoryReplica(Arc<MetricStore>);
 
-impl MetricReplica {
+impl MetricHistoryReplica {
     /// Creates a voter's replica of the metric history in `folder`, and registers its RPC handlers.
-    pub fn new(folder: PathBuf, router: &mut RpcRouter) -> MetricReplica {
-        let replica = MetricReplica(Arc::new(MetricStore::new(folder)));
+    pub fn new(folder: PathBuf, router: &mut RpcRouter) -> MetricHistoryReplica {
+        let replica = MetricHistoryReplica(Arc::new(MetricStore::new(folder)));
         replica.answer(router, WRITE, MetricStore::write);
         replica.answer(
             router,
             READ,
-            |store, (metrics, span_s): (BTreeSet<Metric>, Range<u64>)| {
+            |store, (metrics, span_s): (BTreeSet<MetricIdentity>, Range<u64>)| {
                 store.read(&metrics, &span_s)
             },
         );
@@ -80,7 +80,7 @@ impl MetricReplica {
 
     /// Periodically removes expired data points from this replica of the metric history, and fetches missing ones from `peers`.
     /// Runs until the future is dropped.
-    pub async fn run(self, peers: Vec<NodeInfo>, caller: Arc<RpcClient>, minute_s: u64) {
+    pub async fn run(self, peers: Vec<NodeContactInfo>, caller: Arc<RpcClient>, minute_s: u64) {
         loop {
             match self
                 .on_disk(|store| store.tidy(UnixMillis::now().seconds()))
@@ -99,7 +99,12 @@ impl MetricReplica {
         }
     }
 
-    async fn fetch(&self, peer: &NodeInfo, caller: &RpcClient, first_hour: u64) -> io::Result<()> {
+    async fn fetch(
+        &self,
+        peer: &NodeContactInfo,
+        caller: &RpcClient,
+        first_hour: u64,
+    ) -> io::Result<()> {
         let theirs: BTreeMap<u64, u32> = caller
             .call(&peer.id, peer.address, DIGESTS, &(), CALL_TIMEOUT)
             .await

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard};
 use std::{fs, io};
 
-use quorate_metrics::{Metric, MetricBatch, Series};
+use quorate_metrics::{MetricBatch, MetricDataPoints, MetricIdentity};
 
 use crate::history::hour_file::{HourFile, NEWEST, bucket_of};
 
@@ -89,14 +89,14 @@ impl MetricStore {
     }
 
     /// Stores a batch of metric data points. Returns the custom metrics that were refused for lack of space.
-    pub(super) fn write(&self, batch: MetricBatch) -> io::Result<BTreeSet<Metric>> {
+    pub(super) fn write(&self, batch: MetricBatch) -> io::Result<BTreeSet<MetricIdentity>> {
         let mut hours: BTreeMap<u64, MetricBatch> = BTreeMap::new();
         for (metric, series) in batch.0 {
             for (slot, summary) in series.points {
-                hours
-                    .entry(slot.at_s / HOUR_S)
-                    .or_default()
-                    .put(metric.clone(), Series::of(&series.unit, slot, summary));
+                hours.entry(slot.at_s / HOUR_S).or_default().put(
+                    metric.clone(),
+                    MetricDataPoints::of(&series.unit, slot, summary),
+                );
             }
         }
         self.with_newest(|newest| {
@@ -120,7 +120,7 @@ impl MetricStore {
     /// Reads the stored data points of these metrics in a time span. None if there are too many points.
     pub(super) fn read(
         &self,
-        metrics: &BTreeSet<Metric>,
+        metrics: &BTreeSet<MetricIdentity>,
         span_s: &Range<u64>,
     ) -> io::Result<Option<MetricBatch>> {
         let buckets: BTreeSet<u8> = metrics.iter().map(bucket_of).collect();
@@ -220,7 +220,7 @@ mod tests {
 
     use super::*;
 
-    fn metric(name: impl ToString) -> Metric {
+    fn metric(name: impl ToString) -> MetricIdentity {
         MetricSubject::new("Shop").metric(&name.to_string())
     }
 
@@ -228,7 +228,7 @@ mod tests {
         MetricBatch(
             [(
                 metric(name),
-                Series::of(
+                MetricDataPoints::of(
                     "Count",
                     DataPointKey { at_s, writer: 1 },
                     SampleSummary::of(1.0, 1.0),

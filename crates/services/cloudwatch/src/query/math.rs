@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_metrics::Metric;
+use quorate_metrics::MetricIdentity;
 
 use crate::query::statistic::Statistic;
 
@@ -13,7 +13,7 @@ use crate::query::statistic::Statistic;
 pub(crate) struct TimeSeries {
     pub(crate) label: String,
     /// The metric and statistic from which this time series was read, for building its label.
-    pub(super) metric: Option<(Metric, Statistic)>,
+    pub(super) metric: Option<(MetricIdentity, Statistic)>,
     pub(super) period_s: u64,
     pub(crate) points: BTreeMap<u64, f64>,
 }

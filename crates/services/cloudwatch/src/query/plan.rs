@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_metrics::{Metric, SampleSummary, Series};
-use quorate_wire::frame::{ApiCallError, require};
+use quorate_metrics::{MetricDataPoints, MetricIdentity, SampleSummary};
+use quorate_wire::framework::{ApiCallError, require};
 
 use crate::errors::invalid_combination;
-use crate::history::MetricHistory;
+use crate::history::MetricHistoryClient;
 use crate::query::expression::MathExpression;
 use crate::query::label::labelled;
 use crate::query::math::{self, MathValue, TimeSeries};
@@ -26,14 +26,14 @@ const READ_S_MAX: u64 = 400_000;
 pub(crate) struct QueryPlan {
     queries: Vec<MetricDataQuery>,
     /// The stored metrics and searches that the metric queries read, by query id or search key.
-    sources: BTreeMap<String, QuerySource>,
+    sources: BTreeMap<String, MetricQuerySource>,
     /// The metric math expressions with their query ids, in dependency order.
     expressions: Vec<(String, MathExpression)>,
     /// The shortest period among the plan's queries.
     pub(crate) period_s: u64,
 }
 
-struct QuerySource {
+struct MetricQuerySource {
     metrics: MetricSelector,
     statistic: Statistic,
     period_s: u64,
@@ -41,13 +41,13 @@ struct QuerySource {
 }
 
 enum MetricSelector {
-    Named(Metric),
+    Named(MetricIdentity),
     Searched(SearchExpression),
 }
 
 /// The samples of each period, with periods counted from `start_s`.
 pub(crate) fn by_period(
-    series: &Series,
+    series: &MetricDataPoints,
     start_s: u64,
     period_s: u64,
 ) -> BTreeMap<u64, SampleSummary> {
@@ -72,7 +72,7 @@ fn search_key(id: &str, arguments: &[MathExpression]) -> String {
 fn search_source(
     query: &MetricDataQuery,
     arguments: &[MathExpression],
-) -> Result<QuerySource, ApiCallError> {
+) -> Result<MetricQuerySource, ApiCallError> {
     let (text, statistic, period_s) = match arguments {
         [MathExpression::Text(text), MathExpression::Text(statistic)] => {
             (text, statistic, query.period.unwrap_or(300))
@@ -91,7 +91,7 @@ fn search_source(
     };
     let search = SearchExpression::parse(text)
         .ok_or_else(|| in_expression(&query.id, "the search cannot be read"))?;
-    Ok(QuerySource {
+    Ok(MetricQuerySource {
         metrics: MetricSelector::Searched(search),
         statistic: Statistic::parse(statistic)?,
         period_s: period_s.into(),
@@ -132,7 +132,7 @@ impl QueryPlan {
                     let statistic = Statistic::parse(&stat.stat)?;
                     sources.insert(
                         id.clone(),
-                        QuerySource {
+                        MetricQuerySource {
                             metrics,
                             statistic,
                             period_s: stat.period.into(),
@@ -182,7 +182,7 @@ impl QueryPlan {
     /// The time series of the queries that return data, each with its query's id.
     pub(crate) async fn run(
         &self,
-        history: &MetricHistory,
+        history: &MetricHistoryClient,
         span_s: Range<u64>,
     ) -> Result<Vec<(&str, TimeSeries)>, ApiCallError> {
         let mut known = Vec::new();
@@ -196,7 +196,7 @@ impl QueryPlan {
         let mut sheet = QueryEvaluation::blank(self, span_s.clone());
         let mut wanted = Vec::new();
         for (key, source) in &self.sources {
-            let found: Vec<&Metric> = match &source.metrics {
+            let found: Vec<&MetricIdentity> = match &source.metrics {
                 MetricSelector::Named(metric) => vec![metric],
                 MetricSelector::Searched(search) => known
                     .iter()
@@ -268,7 +268,7 @@ struct QueryEvaluation<'a> {
 
 impl<'a> QueryEvaluation<'a> {
     fn blank(plan: &'a QueryPlan, span_s: Range<u64>) -> QueryEvaluation<'a> {
-        let blank = |source: &QuerySource| match source.metrics {
+        let blank = |source: &MetricQuerySource| match source.metrics {
             MetricSelector::Named(_) => MathValue::Line(TimeSeries {
                 period_s: source.period_s,
                 ..TimeSeries::default()
@@ -306,9 +306,9 @@ impl<'a> QueryEvaluation<'a> {
     fn enter(
         &mut self,
         key: &'a str,
-        source: &QuerySource,
-        metric: &Metric,
-        series: Option<&Series>,
+        source: &MetricQuerySource,
+        metric: &MetricIdentity,
+        series: Option<&MetricDataPoints>,
     ) {
         let series =
             series.filter(|series| source.unit.as_ref().is_none_or(|unit| *unit == series.unit));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use quorate_metrics::Metric;
+use quorate_metrics::MetricIdentity;
 
 const DEPTH_MAX: usize = 16;
 const SIGNS: &str = "{}(),=";
@@ -51,7 +51,7 @@ impl SearchExpression {
         tokens.is_empty().then_some(SearchExpression::All(all))
     }
 
-    pub(super) fn admits(&self, metric: &Metric) -> bool {
+    pub(super) fn admits(&self, metric: &MetricIdentity) -> bool {
         match self {
             SearchExpression::Schema(namespace, names) => {
                 *namespace == metric.of.namespace && metric.of.dimensions.keys().eq(names)

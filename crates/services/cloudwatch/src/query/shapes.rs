@@ -1,9 +1,9 @@
 //! Metrics and queries as requests and alarms spell them.
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde::{Deserialize, Serialize};
 
-use quorate_metrics::{Metric, MetricSubject};
+use quorate_metrics::{MetricIdentity, MetricSubject};
 
 use crate::errors::invalid_value;
 
@@ -45,7 +45,7 @@ pub(crate) struct MetricDataQuery {
 }
 
 impl MetricShape {
-    pub(crate) fn of(metric: Metric) -> MetricShape {
+    pub(crate) fn of(metric: MetricIdentity) -> MetricShape {
         let dimensions = metric
             .of
             .dimensions
@@ -61,7 +61,7 @@ impl MetricShape {
         }
     }
 
-    pub(crate) fn metric(&self) -> Metric {
+    pub(crate) fn metric(&self) -> MetricIdentity {
         let mut subject = MetricSubject::new(&self.namespace);
         for Dimension { name, value } in &self.dimensions {
             let mut value = value.clone().unwrap_or_default();
@@ -74,7 +74,7 @@ impl MetricShape {
     }
 
     /// Whether a metric matches this filter. Omitted parts match everything.
-    pub(crate) fn admits(&self, metric: &Metric) -> bool {
+    pub(crate) fn admits(&self, metric: &MetricIdentity) -> bool {
         let has = |wanted: &Dimension| {
             metric
                 .of

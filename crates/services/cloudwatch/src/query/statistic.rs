@@ -1,7 +1,7 @@
 //! CloudWatch's statistics, which aggregate the samples of one period.
 
 use quorate_metrics::SampleSummary;
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 
 use crate::errors::invalid_value;
 

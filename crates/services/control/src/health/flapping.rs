@@ -7,7 +7,7 @@ const STEADY_ROUNDS: u32 = 6;
 
 /// The other voters' state in one round of the health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum PeerVotersState {
+pub(super) enum PeerVoterStability {
     /// No other voter of the catalog answered this round of the health check.
     Silent,
     /// The catalog's other voters have a quorum without this node, and had no outage.
@@ -18,7 +18,7 @@ pub(super) enum PeerVotersState {
 
 /// The health check's verdict on this host's network link to the other hosts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum LinkVerdict {
+pub(super) enum LinkStabilityVerdict {
     #[default]
     Usable,
     /// The health check cannot tell whether this host's network link is down again, or the other hosts are down.
@@ -31,13 +31,13 @@ pub(super) enum LinkVerdict {
 pub(super) struct FlapDamper {
     outages: u32,
     answered_rounds: u32,
-    link: LinkVerdict,
+    link: LinkStabilityVerdict,
 }
 
 impl FlapDamper {
     /// Records a health check round, and returns the verdict on the link.
-    pub(super) fn note(&mut self, peers: PeerVotersState) -> LinkVerdict {
-        if peers == PeerVotersState::Silent {
+    pub(super) fn note(&mut self, peers: PeerVoterStability) -> LinkStabilityVerdict {
+        if peers == PeerVoterStability::Silent {
             self.outages += u32::from(self.answered_rounds > 0);
             self.answered_rounds = 0;
         } else if self.answered_rounds < STEADY_ROUNDS {
@@ -46,14 +46,16 @@ impl FlapDamper {
             self.outages = 0;
         }
         self.link = match (peers, self.link) {
-            _ if self.outages < 2 => LinkVerdict::Usable,
-            (PeerVotersState::Unsteady, _) | (PeerVotersState::Steady, LinkVerdict::Usable) => {
-                LinkVerdict::Usable
+            _ if self.outages < 2 => LinkStabilityVerdict::Usable,
+            (PeerVoterStability::Unsteady, _)
+            | (PeerVoterStability::Steady, LinkStabilityVerdict::Usable) => {
+                LinkStabilityVerdict::Usable
             }
-            (PeerVotersState::Steady, _) | (PeerVotersState::Silent, LinkVerdict::Flapping) => {
-                LinkVerdict::Flapping
+            (PeerVoterStability::Steady, _)
+            | (PeerVoterStability::Silent, LinkStabilityVerdict::Flapping) => {
+                LinkStabilityVerdict::Flapping
             }
-            (PeerVotersState::Silent, _) => LinkVerdict::Suspect,
+            (PeerVoterStability::Silent, _) => LinkStabilityVerdict::Suspect,
         };
         self.link
     }
@@ -72,15 +74,15 @@ mod tests {
     fn verdicts(rounds: &str) -> String {
         let mut watch = FlapDamper::default();
         let peers = rounds.chars().map(|round| match round {
-            '.' => PeerVotersState::Silent,
-            's' => PeerVotersState::Steady,
-            _ => PeerVotersState::Unsteady,
+            '.' => PeerVoterStability::Silent,
+            's' => PeerVoterStability::Steady,
+            _ => PeerVoterStability::Unsteady,
         });
         peers
             .map(|peers| match watch.note(peers) {
-                LinkVerdict::Usable => '-',
-                LinkVerdict::Suspect => '?',
-                LinkVerdict::Flapping => 'F',
+                LinkStabilityVerdict::Usable => '-',
+                LinkStabilityVerdict::Suspect => '?',
+                LinkStabilityVerdict::Flapping => 'F',
             })
             .collect()
     }

@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::flapping::{FlapDamper, LinkVerdict, PeerVotersState};
+use super::flapping::{FlapDamper, LinkStabilityVerdict, PeerVoterStability};
 
 /// The number of consecutive health checks that must agree before a node withdraws from the region or returns. Each takes half a
 /// lease.
 const ROUNDS: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(super) enum HostFault {
+pub(super) enum HealthCheckFault {
     #[error("its disk does not complete writes")]
     HungDisk,
     #[error("its network loses large packets; check the MTU")]
@@ -30,7 +30,7 @@ pub(super) enum HostFault {
 
 /// The state of a node's lease at its last health check round.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) enum LeaseStatus {
+pub(super) enum ObservedLeaseStatus {
     #[default]
     Lapsed,
     Held,
@@ -42,7 +42,7 @@ pub(super) enum LeaseStatus {
 
 /// One voter's answers in one health check round.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct PeerProbe {
+pub(super) struct VoterProbeResults {
     /// Whether the peer reports a fault of its own host; none if it did not answer the small echo request.
     pub(super) has_local_fault: Option<bool>,
     /// Whether the peer's latest reply, in any health check round, reported no local fault.
@@ -53,64 +53,74 @@ pub(super) struct PeerProbe {
     /// Whether the peer reported that it cannot connect to this node.
     pub(super) cannot_connect: bool,
     /// The lease state that the peer reported; none without an answer.
-    pub(super) standing: Option<LeaseStatus>,
+    pub(super) standing: Option<ObservedLeaseStatus>,
 }
 
-impl PeerProbe {
+impl VoterProbeResults {
     pub(super) fn is_well(&self) -> bool {
         self.has_local_fault == Some(false) && self.large_call_passed
     }
 }
 
-pub(super) fn decide_fault(local: Option<HostFault>, peers: &[PeerProbe]) -> Option<HostFault> {
-    let all = |holds: fn(&PeerProbe) -> bool| !peers.is_empty() && peers.iter().all(holds);
+pub(super) fn decide_fault(
+    local: Option<HealthCheckFault>,
+    peers: &[VoterProbeResults],
+) -> Option<HealthCheckFault> {
+    let all = |holds: fn(&VoterProbeResults) -> bool| !peers.is_empty() && peers.iter().all(holds);
     if local.is_some() && all(|peer| peer.has_local_fault == Some(false)) {
         return local;
     }
     // A host that loses packets rarely hears from all peers within one health check round. So use each peer's latest reply, from
     // any round.
-    if local == Some(HostFault::LosesPackets) {
+    if local == Some(HealthCheckFault::LosesPackets) {
         return local.filter(|_| all(|peer| peer.was_healthy));
     }
     if all(|peer| peer.cannot_connect) {
-        return Some(HostFault::RefusesConnections);
+        return Some(HealthCheckFault::RefusesConnections);
     }
     all(|peer| peer.has_local_fault.is_some() && !peer.large_call_passed)
-        .then_some(HostFault::LosesLargePackets)
+        .then_some(HealthCheckFault::LosesLargePackets)
 }
 
 /// Whether this node has lost its link to a peer and its lease, while the other voters keep theirs. Its engines would not fail over
 /// by themselves, as some of their peers still hear them.
-pub(super) fn is_cut_off(own: LeaseStatus, peers: &[PeerProbe]) -> bool {
-    own == LeaseStatus::Lapsed
+pub(super) fn is_cut_off(own: ObservedLeaseStatus, peers: &[VoterProbeResults]) -> bool {
+    own == ObservedLeaseStatus::Lapsed
         && peers.iter().any(|peer| peer.has_local_fault.is_none())
         && peers
             .iter()
-            .any(|peer| peer.standing >= Some(LeaseStatus::HeldWithPeer))
+            .any(|peer| peer.standing >= Some(ObservedLeaseStatus::HeldWithPeer))
 }
 
-pub(super) fn link_fault(flaps: &mut FlapDamper, peers: &[PeerProbe]) -> Option<HostFault> {
+pub(super) fn link_fault(
+    flaps: &mut FlapDamper,
+    peers: &[VoterProbeResults],
+) -> Option<HealthCheckFault> {
     let peers = match peers.iter().filter_map(|peer| peer.standing).max() {
-        None => PeerVotersState::Silent,
-        Some(LeaseStatus::Steady) => PeerVotersState::Steady,
-        Some(_) => PeerVotersState::Unsteady,
+        None => PeerVoterStability::Silent,
+        Some(ObservedLeaseStatus::Steady) => PeerVoterStability::Steady,
+        Some(_) => PeerVoterStability::Unsteady,
     };
     match flaps.note(peers) {
-        LinkVerdict::Usable => None,
-        LinkVerdict::Suspect => Some(HostFault::IsolatedAgain),
-        LinkVerdict::Flapping => Some(HostFault::Flapping),
+        LinkStabilityVerdict::Usable => None,
+        LinkStabilityVerdict::Suspect => Some(HealthCheckFault::IsolatedAgain),
+        LinkStabilityVerdict::Flapping => Some(HealthCheckFault::Flapping),
     }
 }
 
-pub(super) fn standing_of(is_held: bool, flaps: &FlapDamper, peers: &[PeerProbe]) -> LeaseStatus {
+pub(super) fn standing_of(
+    is_held: bool,
+    flaps: &FlapDamper,
+    peers: &[VoterProbeResults],
+) -> ObservedLeaseStatus {
     let has_peer = peers
         .iter()
-        .any(|peer| peer.standing >= Some(LeaseStatus::Held));
+        .any(|peer| peer.standing >= Some(ObservedLeaseStatus::Held));
     match (is_held, has_peer) {
-        (false, _) => LeaseStatus::Lapsed,
-        (true, false) => LeaseStatus::Held,
-        (true, true) if flaps.had_outage() => LeaseStatus::HeldWithPeer,
-        (true, true) => LeaseStatus::Steady,
+        (false, _) => ObservedLeaseStatus::Lapsed,
+        (true, false) => ObservedLeaseStatus::Held,
+        (true, true) if flaps.had_outage() => ObservedLeaseStatus::HeldWithPeer,
+        (true, true) => ObservedLeaseStatus::Steady,
     }
 }
 
@@ -143,28 +153,28 @@ impl FaultDebouncer {
 mod tests {
     use super::*;
 
-    const WELL: PeerProbe = PeerProbe {
+    const WELL: VoterProbeResults = VoterProbeResults {
         has_local_fault: Some(false),
         was_healthy: true,
         is_slow: false,
         large_call_passed: true,
         cannot_connect: false,
-        standing: Some(LeaseStatus::Lapsed),
+        standing: Some(ObservedLeaseStatus::Lapsed),
     };
-    const STALLED: PeerProbe = PeerProbe {
+    const STALLED: VoterProbeResults = VoterProbeResults {
         has_local_fault: Some(true),
         was_healthy: false,
         ..WELL
     };
-    const SMALL_ONLY: PeerProbe = PeerProbe {
+    const SMALL_ONLY: VoterProbeResults = VoterProbeResults {
         large_call_passed: false,
         ..WELL
     };
-    const LOCKED_OUT: PeerProbe = PeerProbe {
+    const LOCKED_OUT: VoterProbeResults = VoterProbeResults {
         cannot_connect: true,
         ..WELL
     };
-    const SILENT: PeerProbe = PeerProbe {
+    const SILENT: VoterProbeResults = VoterProbeResults {
         has_local_fault: None,
         ..SMALL_ONLY
     };
@@ -173,13 +183,13 @@ mod tests {
     fn only_a_fault_of_this_host_alone_counts() {
         for (has_local_fault, peers, fault) in [
             (false, [WELL, WELL], None),
-            (true, [WELL, WELL], Some(HostFault::HungDisk)),
+            (true, [WELL, WELL], Some(HealthCheckFault::HungDisk)),
             (true, [STALLED, WELL], None),
             (true, [SILENT, WELL], None),
             (
                 false,
                 [SMALL_ONLY, SMALL_ONLY],
-                Some(HostFault::LosesLargePackets),
+                Some(HealthCheckFault::LosesLargePackets),
             ),
             (false, [SMALL_ONLY, WELL], None),
             (false, [SMALL_ONLY, SILENT], None),
@@ -188,11 +198,14 @@ mod tests {
             (
                 false,
                 [LOCKED_OUT, LOCKED_OUT],
-                Some(HostFault::RefusesConnections),
+                Some(HealthCheckFault::RefusesConnections),
             ),
         ] {
             assert_eq!(
-                decide_fault(has_local_fault.then_some(HostFault::HungDisk), &peers),
+                decide_fault(
+                    has_local_fault.then_some(HealthCheckFault::HungDisk),
+                    &peers
+                ),
                 fault,
                 "{has_local_fault} {peers:?}"
             );
@@ -201,18 +214,18 @@ mod tests {
 
     #[test]
     fn a_host_that_loses_packets_withdraws_unless_the_whole_network_does() {
-        let lossy = Some(HostFault::LosesPackets);
+        let lossy = Some(HealthCheckFault::LosesPackets);
         assert_eq!(decide_fault(lossy, &[SILENT, WELL]), lossy);
         assert_eq!(decide_fault(lossy, &[SILENT, STALLED]), None);
         assert_eq!(
             decide_fault(
                 lossy,
                 &[
-                    PeerProbe {
+                    VoterProbeResults {
                         was_healthy: false,
                         ..LOCKED_OUT
                     },
-                    PeerProbe {
+                    VoterProbeResults {
                         cannot_connect: true,
                         ..STALLED
                     }
@@ -232,20 +245,26 @@ mod tests {
 
     #[test]
     fn a_node_behind_a_cut_link_withdraws_only_if_the_others_do_without_it() {
-        let peer = |standing| PeerProbe {
+        let peer = |standing| VoterProbeResults {
             standing: Some(standing),
             ..WELL
         };
-        let with_peer = peer(LeaseStatus::HeldWithPeer);
-        assert!(is_cut_off(LeaseStatus::Lapsed, &[SILENT, with_peer]));
-        assert!(!is_cut_off(LeaseStatus::Held, &[SILENT, with_peer]));
+        let with_peer = peer(ObservedLeaseStatus::HeldWithPeer);
+        assert!(is_cut_off(
+            ObservedLeaseStatus::Lapsed,
+            &[SILENT, with_peer]
+        ));
+        assert!(!is_cut_off(ObservedLeaseStatus::Held, &[SILENT, with_peer]));
         // The silent peer is dead, so this node is not the one that is cut off.
         assert!(!is_cut_off(
-            LeaseStatus::Lapsed,
-            &[SILENT, peer(LeaseStatus::Held)]
+            ObservedLeaseStatus::Lapsed,
+            &[SILENT, peer(ObservedLeaseStatus::Held)]
         ));
         // The node is no longer cut off once its network link is back. It lacks a lease only because it has withdrawn from the
         // region.
-        assert!(!is_cut_off(LeaseStatus::Lapsed, &[with_peer, with_peer]));
+        assert!(!is_cut_off(
+            ObservedLeaseStatus::Lapsed,
+            &[with_peer, with_peer]
+        ));
     }
 }

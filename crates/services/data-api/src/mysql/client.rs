@@ -8,11 +8,11 @@ use mysql_async::{Conn, Error, OptsBuilder, QueryResult, SslOpts};
 use super::values::{cell, column, value};
 use crate::error::DataApiError;
 use crate::placeholders::RewrittenStatement;
-use crate::records::StatementResult;
 use crate::request::SqlParameter;
 use crate::session::{
-    DatabaseLogin, DatabaseSession, ENGINE_IDLE_S, READ_BYTES_MAX, SessionCommand,
+    DatabaseLogin, DatabaseSession, ENGINE_IDLE_S, READ_BYTES_MAX, SessionControlCommand,
 };
+use crate::statement_result::StatementResult;
 
 const SYNTAX_ERROR: u16 = 1064;
 const DEADLOCK: u16 = 1213;
@@ -193,14 +193,14 @@ impl DatabaseSession for MysqlSession {
         }
     }
 
-    async fn step(&mut self, step: SessionCommand) -> Result<(), DataApiError> {
+    async fn step(&mut self, step: SessionControlCommand) -> Result<(), DataApiError> {
         let sql = match step {
             // Unlike BEGIN, disabling autocommit also covers the statements after an implicit commit.
-            SessionCommand::Begin => "SET autocommit = 0",
-            SessionCommand::Commit => "COMMIT",
-            SessionCommand::Rollback => "ROLLBACK",
-            SessionCommand::Ping => "DO 0",
-            SessionCommand::Reset => return self.reset().await,
+            SessionControlCommand::Begin => "SET autocommit = 0",
+            SessionControlCommand::Commit => "COMMIT",
+            SessionControlCommand::Rollback => "ROLLBACK",
+            SessionControlCommand::Ping => "DO 0",
+            SessionControlCommand::Reset => return self.reset().await,
         };
         self.connection.query_drop(sql).await.map_err(refusal)
     }

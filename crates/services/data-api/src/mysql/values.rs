@@ -6,8 +6,8 @@ use mysql_async::Value;
 use mysql_async::consts::{ColumnFlags, ColumnType as T};
 
 use crate::error::DataApiError;
-use crate::records::{ColumnMetadata, JdbcType, ResultValue};
 use crate::request::ParameterValue;
+use crate::statement_result::{ColumnMetadata, JdbcType, ResultValue};
 
 const BINARY_CHARSET: u16 = 63;
 

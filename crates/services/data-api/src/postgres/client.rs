@@ -21,9 +21,9 @@ use super::values::{column, type_of};
 use crate::cluster_lookup::WriterConnectionInfo;
 use crate::error::DataApiError;
 use crate::placeholders::RewrittenStatement;
-use crate::records::StatementResult;
 use crate::request::SqlParameter;
-use crate::session::{DatabaseLogin, DatabaseSession, ENGINE_IDLE_S, SessionCommand};
+use crate::session::{DatabaseLogin, DatabaseSession, ENGINE_IDLE_S, SessionControlCommand};
+use crate::statement_result::StatementResult;
 
 /// The SQL that resets a session for reuse. DISCARD ALL would also remove the driver's own statements. ROLLBACK alone would log a
 /// warning.
@@ -169,15 +169,15 @@ impl DatabaseSession for PostgresSession {
         Ok(records)
     }
 
-    async fn step(&mut self, step: SessionCommand) -> Result<(), DataApiError> {
+    async fn step(&mut self, step: SessionControlCommand) -> Result<(), DataApiError> {
         let sql = match step {
-            SessionCommand::Begin => "BEGIN",
+            SessionControlCommand::Begin => "BEGIN",
             // After an error in the transaction, PostgreSQL's `COMMIT` rolls back and still reports success. The `SELECT` before it
             // makes that an error.
-            SessionCommand::Commit => "SELECT; COMMIT",
-            SessionCommand::Rollback => "ROLLBACK",
-            SessionCommand::Ping => "",
-            SessionCommand::Reset => RESET,
+            SessionControlCommand::Commit => "SELECT; COMMIT",
+            SessionControlCommand::Rollback => "ROLLBACK",
+            SessionControlCommand::Ping => "",
+            SessionControlCommand::Reset => RESET,
         };
         self.client
             .batch_execute(sql)

@@ -10,8 +10,8 @@ use postgres_protocol::types::{Range, RangeBound, range_from_sql};
 use tokio_postgres::types::{Format, FromSql, IsNull, Kind, ToSql, Type, to_sql_checked};
 
 use crate::error::DataApiError;
-use crate::records::{ColumnMetadata, JdbcType, ResultValue};
 use crate::request::{ParameterValue, SqlParameter, TypeHint};
+use crate::statement_result::{ColumnMetadata, JdbcType, ResultValue};
 
 type CodecResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
@@ -162,7 +162,7 @@ fn text(of: &str, mut raw: &[u8]) -> CodecResult<String> {
                 .iter()
                 .skip(1)
                 .map(|part| f32::from_be_bytes(*part).to_string());
-            format!("[{}]", crate::records::joined(parts))
+            format!("[{}]", crate::statement_result::joined(parts))
         }
         // Skip the first byte of a binary `jsonb`, which is the format's version.
         "jsonb" => text("json", raw.get(1..).unwrap_or_default())?,

@@ -5,8 +5,8 @@ use async_trait::async_trait;
 use super::*;
 use crate::cluster_lookup::WriterConnectionInfo;
 use crate::placeholders::RewrittenStatement;
-use crate::records::StatementResult;
 use crate::request::SqlParameter;
+use crate::statement_result::StatementResult;
 
 /// The statements and control commands that a mock session received.
 pub(crate) type ReceivedStatements = Arc<Mutex<Vec<String>>>;
@@ -30,13 +30,13 @@ impl DatabaseSession for MockSession {
         }
     }
 
-    async fn step(&mut self, step: SessionCommand) -> Result<(), DataApiError> {
+    async fn step(&mut self, step: SessionControlCommand) -> Result<(), DataApiError> {
         let word = match step {
-            SessionCommand::Begin => "begin",
-            SessionCommand::Commit => "commit",
-            SessionCommand::Rollback => "rollback",
-            SessionCommand::Ping => "ping",
-            SessionCommand::Reset => "reset",
+            SessionControlCommand::Begin => "begin",
+            SessionControlCommand::Commit => "commit",
+            SessionControlCommand::Rollback => "rollback",
+            SessionControlCommand::Ping => "ping",
+            SessionControlCommand::Reset => "reset",
         };
         self.0.lock().unwrap().push(word.into());
         Ok(())

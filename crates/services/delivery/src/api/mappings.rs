@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, StoredRecord, Txn};
-use quorate_sdk::{ApiError, Client, new_uuid};
-use quorate_wire::access::{
-    OwnerLookup, RequiredPermission, RoleDelegation, ServiceRole, condition_keys,
+use quorate_sdk::{ApiError, RegionApiClient, new_uuid};
+use quorate_wire::call_permissions::{
+    OwnerDataToFetch, RequiredPermission, ServiceRole, ServiceRoleExemption, condition_keys,
 };
-use quorate_wire::frame::{ApiCallError, Pager, Reply, TagChange, require};
-use quorate_wire::model::Operations;
+use quorate_wire::framework::{
+    ApiCallError, OperationResult, TagChange, TokenPageRequest, require,
+};
+use quorate_wire::model::OperationEnum;
 use serde_json::{Value, json};
 
 use super::model::{Input, Op};
@@ -21,9 +23,9 @@ const MAPPINGS_MAX: usize = 1_000;
 /// whose catalog view is stale.
 const UUID_PREFIX: &str = "0ddb0ddb";
 
-pub(super) struct MappingRequest<'a> {
+pub(super) struct MappingApiRequest<'a> {
     pub(super) catalog: &'a Catalog,
-    pub(super) client: Client,
+    pub(super) client: RegionApiClient,
     pub(super) input: &'a Input,
 }
 
@@ -35,7 +37,7 @@ fn refusal(error: ApiError) -> ApiCallError {
     }
 }
 
-impl MappingRequest<'_> {
+impl MappingApiRequest<'_> {
     fn uuid(&self) -> &str {
         let in_arn = self
             .input
@@ -119,15 +121,15 @@ impl MappingRequest<'_> {
         {
             let mapping = self.changed(before)?;
             let role = self.function_role(&mapping.function_arn).await;
-            let by_role = role.clone().map(RoleDelegation::IfAllowed);
+            let by_role = role.clone().map(ServiceRoleExemption::IfAllowed);
             needs.push(
                 RequiredPermission::new("dynamodb:GetRecords", mapping.stream_arn)
-                    .looked_up(OwnerLookup::Data)
+                    .looked_up(OwnerDataToFetch::Data)
                     .delegated(by_role.clone()),
             );
             needs.push(
                 RequiredPermission::new("lambda:InvokeFunction", mapping.function_arn)
-                    .delegated(role.map(RoleDelegation::Always)),
+                    .delegated(role.map(ServiceRoleExemption::Always)),
             );
             needs.extend(mapping.on_failure.and_then(|arn| {
                 Some(
@@ -162,7 +164,7 @@ impl MappingRequest<'_> {
         })
     }
 
-    pub(super) async fn dispatch(&self, operation: Op) -> Reply {
+    pub(super) async fn dispatch(&self, operation: Op) -> OperationResult {
         let found = self.catalog.read::<EventSourceMapping>(self.uuid()).await?;
         let stored = || {
             found.clone().ok_or_else(|| {
@@ -214,7 +216,7 @@ impl MappingRequest<'_> {
         }
     }
 
-    async fn create(&self) -> Reply {
+    async fn create(&self) -> OperationResult {
         if !self.client.endpoints.forwards("lambda") {
             return Err(ApiCallError::NotOffered("functions to invoke".into()));
         }
@@ -259,7 +261,7 @@ impl MappingRequest<'_> {
         self.describe(&uuid, &mapping)
     }
 
-    fn list(&self) -> Reply {
+    fn list(&self) -> OperationResult {
         let input = self.input;
         let all = self.catalog.view().select(|it: &EventSourceMapping| {
             input.event_source_arn.admits(&it.stream_arn)
@@ -272,7 +274,7 @@ impl MappingRequest<'_> {
             .within(1..=10_000)?
             .filter(|_| input.event_source_arn.non_empty().is_some());
         let (page, marker): (Vec<&StoredRecord<EventSourceMapping>>, _) =
-            Pager::new(size.unwrap_or(u64::MAX), &input.marker)?
+            TokenPageRequest::new(size.unwrap_or(u64::MAX), &input.marker)?
                 .cut(all.iter().map(|it| (it.id.clone(), it)));
         let view: Result<Value, _> = page
             .iter()
@@ -281,7 +283,7 @@ impl MappingRequest<'_> {
         Ok(json!({ "EventSourceMappings": view?, "NextMarker": marker }))
     }
 
-    fn describe(&self, uuid: &str, mapping: &EventSourceMapping) -> Reply {
+    fn describe(&self, uuid: &str, mapping: &EventSourceMapping) -> OperationResult {
         let mut answer = mapping_view(mapping);
         answer["UUID"] = json!(uuid);
         answer["EventSourceMappingArn"] = json!(self.arn(uuid));

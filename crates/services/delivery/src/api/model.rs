@@ -20,29 +20,29 @@ quorate_wire::operations! {
     ListTags: Read [Resource] [];
 }
 
-use quorate_wire::frame::Member;
+use quorate_wire::framework::TrackedParameter;
 
 #[rustfmt::skip]
 pub struct Input {
-    pub(crate) batch_size: Member<i64>,
-    pub(crate) bisect_batch_on_function_error: Member<bool>,
-    pub(crate) destination_config: Member<serde_json::Value>,
-    pub(crate) enabled: Member<bool>,
-    pub(crate) event_source_arn: Member<String>,
-    pub(crate) filter_criteria: Member<serde_json::Value>,
-    pub(crate) function_name: Member<String>,
-    pub(crate) function_response_types: Member<Vec<String>>,
-    pub(crate) marker: Member<String>,
-    pub(crate) max_items: Member<i64>,
-    pub(crate) maximum_batching_window_in_seconds: Member<i64>,
-    pub(crate) maximum_record_age_in_seconds: Member<i64>,
-    pub(crate) maximum_retry_attempts: Member<i64>,
-    pub(crate) parallelization_factor: Member<i64>,
-    pub(crate) resource: Member<String>,
-    pub(crate) starting_position: Member<String>,
-    pub(crate) tag_keys: Member<Vec<String>>,
-    pub(crate) tags: Member<quorate_wire::frame::TagList>,
-    pub(crate) uuid: Member<String>,
+    pub(crate) batch_size: TrackedParameter<i64>,
+    pub(crate) bisect_batch_on_function_error: TrackedParameter<bool>,
+    pub(crate) destination_config: TrackedParameter<serde_json::Value>,
+    pub(crate) enabled: TrackedParameter<bool>,
+    pub(crate) event_source_arn: TrackedParameter<String>,
+    pub(crate) filter_criteria: TrackedParameter<serde_json::Value>,
+    pub(crate) function_name: TrackedParameter<String>,
+    pub(crate) function_response_types: TrackedParameter<Vec<String>>,
+    pub(crate) marker: TrackedParameter<String>,
+    pub(crate) max_items: TrackedParameter<i64>,
+    pub(crate) maximum_batching_window_in_seconds: TrackedParameter<i64>,
+    pub(crate) maximum_record_age_in_seconds: TrackedParameter<i64>,
+    pub(crate) maximum_retry_attempts: TrackedParameter<i64>,
+    pub(crate) parallelization_factor: TrackedParameter<i64>,
+    pub(crate) resource: TrackedParameter<String>,
+    pub(crate) starting_position: TrackedParameter<String>,
+    pub(crate) tag_keys: TrackedParameter<Vec<String>>,
+    pub(crate) tags: TrackedParameter<quorate_wire::framework::TagList>,
+    pub(crate) uuid: TrackedParameter<String>,
 }
 
 quorate_wire::input! {

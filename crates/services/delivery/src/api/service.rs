@@ -4,25 +4,28 @@ use std::sync::Arc;
 
 use percent_encoding::percent_decode_str;
 use quorate_control::retry;
-use quorate_sdk::{CallerIdentity, LAMBDA_ROUTES, run_jobs};
-use quorate_wire::access::RequiredPermission;
+use quorate_sdk::{DelegatedIdentity, LAMBDA_ROUTES, run_jobs};
+use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::error::{absent, bad};
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ServiceProtocol,
 };
-use quorate_wire::service::{LocalOrUpstream, VerifiedCall};
+use quorate_wire::service::{AuthenticatedApiCall, CallHandlingSide};
 use serde_json::{Map, Value, json};
 
-use super::mappings::MappingRequest;
+use super::mappings::MappingApiRequest;
 use super::model::{Input, Op};
-use crate::region::DeliveryRegion;
+use crate::region::DeliveryRegionContext;
 
 /// Event source mappings, in all regions that this gateway serves.
-pub struct EventSourceMappingService(Vec<Arc<DeliveryRegion>>);
+pub struct EventSourceMappingService(Vec<Arc<DeliveryRegionContext>>);
 
 impl EventSourceMappingService {
     /// Creates the service, and starts each region's delivery jobs.
-    pub fn start(regions: impl IntoIterator<Item = DeliveryRegion>) -> EventSourceMappingService {
+    pub fn start(
+        regions: impl IntoIterator<Item = DeliveryRegionContext>,
+    ) -> EventSourceMappingService {
         let regions = Vec::from_iter(regions.into_iter().map(Arc::new));
         for region in &regions {
             tokio::spawn(run_jobs(region.catalog.clone(), region.clone()));
@@ -32,8 +35,8 @@ impl EventSourceMappingService {
 
     fn read<'a>(
         &'a self,
-        parsed: &'a ParsedCall<'_, Self>,
-    ) -> Result<MappingRequest<'a>, ApiCallError> {
+        parsed: &'a ParsedOperationCall<'_, Self>,
+    ) -> Result<MappingApiRequest<'a>, ApiCallError> {
         let call = parsed.call;
         let region = self
             .0
@@ -42,11 +45,11 @@ impl EventSourceMappingService {
             .ok_or_else(|| {
                 ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region))
             })?;
-        Ok(MappingRequest {
+        Ok(MappingApiRequest {
             catalog: &region.catalog,
             client: region
                 .client
-                .acting_as(CallerIdentity::authorized(&call.access_key)),
+                .acting_as(DelegatedIdentity::authorized(&call.access_key)),
             input: &parsed.input,
         })
     }
@@ -54,9 +57,9 @@ impl EventSourceMappingService {
 
 quorate_wire::into_service!(EventSourceMappingService);
 
-impl FrameworkApi for EventSourceMappingService {
+impl FrameworkServiceSpec for EventSourceMappingService {
     const SIGNING_NAME: &'static str = "lambda";
-    const FORMAT: ApiFormat = ApiFormat::Rest;
+    const FORMAT: ServiceProtocol = ServiceProtocol::Rest;
     const CODES: ErrorCodeTable = ErrorCodeTable {
         not_found: absent("ResourceNotFoundException"),
         conflict: (http::StatusCode::CONFLICT, "ResourceConflictException"),
@@ -66,7 +69,7 @@ impl FrameworkApi for EventSourceMappingService {
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         let (path, query) = call.target.split_once('?').unwrap_or((&call.target, ""));
         let found = LAMBDA_ROUTES
             .iter()
@@ -83,7 +86,7 @@ impl FrameworkApi for EventSourceMappingService {
         let mut members = if call.body.is_empty() {
             Map::new()
         } else {
-            ApiFormat::Json.decode(call)?.1
+            ServiceProtocol::Json.decode(call)?.1
         };
         let (keys, others): (Vec<_>, _) =
             form_urlencoded::parse(query.as_bytes()).partition(|(name, _)| name == "tagKeys");
@@ -107,32 +110,32 @@ impl FrameworkApi for EventSourceMappingService {
         Ok(((*operation).to_owned(), members))
     }
 
-    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
         let Ok(request) = self.read(parsed) else {
-            return LocalOrUpstream::There;
+            return CallHandlingSide::There;
         };
         match parsed.input.event_source_arn.non_empty() {
-            Some(arn) if arn.starts_with("arn:aws:dynamodb:") => LocalOrUpstream::Here,
+            Some(arn) if arn.starts_with("arn:aws:dynamodb:") => CallHandlingSide::Here,
             None if parsed.operation == Op::ListEventSourceMappings
                 && parsed.input.marker.get().is_none() =>
             {
-                LocalOrUpstream::Both("EventSourceMappings")
+                CallHandlingSide::Both("EventSourceMappings")
             }
-            None if request.is_own() => LocalOrUpstream::Here,
-            _ => LocalOrUpstream::There,
+            None if request.is_own() => CallHandlingSide::Here,
+            _ => CallHandlingSide::There,
         }
     }
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read(parsed)?.needs(parsed.operation).await
     }
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         let request = self.read(parsed)?;
         retry(|| request.dispatch(parsed.operation))

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_wire::frame::{ApiCallError, Member, date, require};
+use quorate_wire::framework::{ApiCallError, TrackedParameter, date, require};
 use serde_json::{Value, json};
 
 use super::model::Input;
@@ -36,11 +36,12 @@ fn patterns(criteria: &Value) -> Option<Vec<String>> {
 }
 
 pub(super) fn apply(input: &Input, mapping: &mut EventSourceMapping) -> Result<(), ApiCallError> {
-    let limit = |member: &Member<i64>, range: RangeInclusive<u64>, before| match member.get() {
-        None => Ok(before),
-        Some(-1) => Ok(None),
-        Some(_) => member.within(range),
-    };
+    let limit =
+        |member: &TrackedParameter<i64>, range: RangeInclusive<u64>, before| match member.get() {
+            None => Ok(before),
+            Some(-1) => Ok(None),
+            Some(_) => member.within(range),
+        };
     mapping.is_disabled = input
         .enabled
         .get()

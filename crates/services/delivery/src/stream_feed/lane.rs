@@ -7,14 +7,14 @@ use crate::model::ShardPosition;
 use crate::stream_feed::{StreamFeed, backoff};
 
 #[derive(Clone, Copy)]
-pub(crate) struct ShardLane<'a> {
+pub(crate) struct ShardLaneWorker<'a> {
     pub(crate) feed: &'a StreamFeed<'a>,
     /// Empty while the lane lists the stream's shards.
     pub(crate) shard: &'a str,
     pub(crate) index: usize,
 }
 
-impl ShardLane<'_> {
+impl ShardLaneWorker<'_> {
     pub(crate) fn position(&self) -> Option<ShardPosition> {
         let progress = self.feed.progress.borrow();
         progress

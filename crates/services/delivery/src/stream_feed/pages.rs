@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_sdk::{ApiError, Client};
+use quorate_sdk::{ApiError, RegionApiClient};
 use quorate_wire::client::text;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -58,7 +58,7 @@ impl ShardPageCache {
     /// The page that follows the sequence number `after`, to which `iterator` must point.
     pub(crate) async fn read(
         &self,
-        client: &Client,
+        client: &RegionApiClient,
         lanes: usize,
         after: Option<&str>,
         iterator: &Value,

@@ -3,9 +3,9 @@
 use std::sync::OnceLock;
 
 use quorate_base::{AccountId, Arn};
-use quorate_control::{Catalog, CatalogError, MaybeConflict, StoredRecord};
-use quorate_wire::access::AllowedResources;
-use quorate_wire::service::VerifiedCall;
+use quorate_control::{Catalog, CatalogError, ConflictAwareError, StoredRecord};
+use quorate_wire::call_permissions::AllowedResources;
+use quorate_wire::service::AuthenticatedApiCall;
 
 use crate::api::error::ApiError;
 use crate::api::region::DynamoDbRegion;
@@ -19,7 +19,7 @@ pub(crate) struct RequestContext<'a> {
     /// The operation's name, as in `PutItem`.
     pub(crate) operation: &'a str,
     /// The HTTP call, with its headers and its access key.
-    pub(crate) call: &'a VerifiedCall,
+    pub(crate) call: &'a AuthenticatedApiCall,
     /// The S3 objects that the caller may import; none if it may import all.
     pub(crate) scope: Option<&'a AllowedResources>,
     /// The first table whose items the request accesses, for metrics.
@@ -108,7 +108,7 @@ impl From<CatalogError> for CatalogUpdateError {
     }
 }
 
-impl MaybeConflict for CatalogUpdateError {
+impl ConflictAwareError for CatalogUpdateError {
     fn is_conflict(&self) -> bool {
         matches!(self, CatalogUpdateError::Conflict(_))
     }

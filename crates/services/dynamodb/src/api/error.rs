@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use quorate_control::{CatalogError, Record};
 use quorate_dynamo_lang::ValidationError;
 
-use crate::model::IdCounter;
+use crate::model::TableNumberCounters;
 
 /// The namespace of DynamoDB's own errors.
 const DYNAMODB: &str = "com.amazonaws.dynamodb.v20120810#";
@@ -181,7 +181,7 @@ impl From<CatalogError> for ApiError {
         match e {
             // Concurrent table creations conflicted on the id counter. `ResourceInUseException` would tell callers that their table
             // exists, so return an error that SDKs retry.
-            CatalogError::Conflict { key } if key.starts_with(IdCounter::TABLE) => {
+            CatalogError::Conflict { key } if key.starts_with(TableNumberCounters::TABLE) => {
                 ApiError::dynamodb(
                     "LimitExceededException",
                     "Too many tables are being created at once; try again.",

@@ -9,7 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use quorate_control::{CatalogError, View};
 use quorate_dynamo_lang::AttributeValue;
 
-use crate::model::{ContributorRanking, IndexNumber, KeyRole, TableNumber, TableRecord};
+use crate::model::{ContributorRankingKind, IndexNumber, KeyRole, TableNumber, TableRecord};
 
 /// The most keys tracked for one Contributor Insights rule. A key with more than 2 / `KEYS_MAX` of the total count is never
 /// evicted.
@@ -20,7 +20,7 @@ const KEYS_MAX: usize = 512;
 pub(crate) struct ContributorKey {
     table: TableNumber,
     pub(crate) index: IndexNumber,
-    keys: Vec<(ContributorRanking, Vec<String>)>,
+    keys: Vec<(ContributorRankingKind, Vec<String>)>,
 }
 
 impl ContributorKey {
@@ -107,11 +107,11 @@ impl ContributorKeyCounts {
 
 /// One region's per-key counts for Contributor Insights, since they were last collected.
 #[derive(Debug, Default)]
-pub struct HotKeys(
-    Mutex<HashMap<(TableNumber, IndexNumber, ContributorRanking), ContributorKeyCounts>>,
+pub struct ContributorKeyTracker(
+    Mutex<HashMap<(TableNumber, IndexNumber, ContributorRankingKind), ContributorKeyCounts>>,
 );
 
-impl HotKeys {
+impl ContributorKeyTracker {
     pub(crate) fn count(&self, by: ContributorKey, is_throttled: bool, thousandths: u64) {
         let mut rules = self.0.lock().expect("no holder panics");
         for (ranking, key) in by

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_base::RegionName;
-use quorate_control::{Catalog, RegionLinks, View};
+use quorate_control::{Catalog, CrossRegionCaller, View};
 
 use crate::api::table_statistics::TableStatsSource;
 use crate::api::usage_metrics::UsageMetrics;
@@ -19,7 +19,7 @@ pub struct DynamoDbRegion {
     /// The RPC client for the region's partitions.
     pub calls: Arc<PartitionClient>,
     /// The RPC links to other regions.
-    pub links: Arc<RegionLinks>,
+    pub links: Arc<CrossRegionCaller>,
     /// The source of the item counts and sizes of the region's tables.
     pub figures: Arc<dyn TableStatsSource>,
     /// The throttling state of the region's tables.

@@ -8,23 +8,23 @@ use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, Response, StatusCode};
 use quorate_base::RegionName;
-use quorate_wire::access::AllowedResources;
-use quorate_wire::access::{
-    ApiOperation, ContextDepth, RequiredPermission, RequiredPermissions, target_operation,
+use quorate_wire::call_permissions::AllowedResources;
+use quorate_wire::call_permissions::{
+    AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission, target_operation,
 };
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::model::Operations;
-use quorate_wire::service::{ApiResponseFuture, AwsService, VerifiedCall};
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::model::OperationEnum;
+use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 use serde_json::json;
 
+use crate::api::body_encoding::{pack, unpack};
+use crate::api::call_counters::ApiCallCounters;
 use crate::api::context::RequestContext;
-use crate::api::counters::ApiCallCounters;
 use crate::api::dispatch::dispatch;
-use crate::api::encoding::{pack, unpack};
 use crate::api::error::ApiError;
 use crate::api::model::Op;
 use crate::api::region::DynamoDbRegion;
-use crate::api::test_namespace::{TableNamespace, table_prefix};
+use crate::api::test_namespace::{TestModeTablePrefix, table_prefix};
 use crate::api::{permissions, streams};
 use crate::model::TableNumber;
 
@@ -61,7 +61,7 @@ impl DynamoDbService {
 
     fn context<'a>(
         &'a self,
-        call: &'a VerifiedCall,
+        call: &'a AuthenticatedApiCall,
         first_table: &'a OnceLock<TableNumber>,
     ) -> Result<RequestContext<'a>, ApiError> {
         let region = self.regions.get(&call.region).ok_or_else(|| {
@@ -86,8 +86,8 @@ impl DynamoDbService {
 
     fn needs_of(
         &self,
-        call: &VerifiedCall,
-        depth: ContextDepth,
+        call: &AuthenticatedApiCall,
+        depth: RequiredContextLevel,
     ) -> Result<Vec<RequiredPermission>, ApiError> {
         let first_table = OnceLock::new();
         let context = self.context(call, &first_table)?;
@@ -95,7 +95,11 @@ impl DynamoDbService {
         permissions::needs(&context, &body, depth)
     }
 
-    fn serve(&self, call: VerifiedCall, scope: Option<AllowedResources>) -> ApiResponseFuture<'_> {
+    fn serve(
+        &self,
+        call: AuthenticatedApiCall,
+        scope: Option<AllowedResources>,
+    ) -> ApiResponseFuture<'_> {
         Box::pin(async move {
             let began = Instant::now();
             let response = match self.answer(&call, scope.as_ref()).await {
@@ -116,7 +120,7 @@ impl DynamoDbService {
 
     async fn answer(
         &self,
-        call: &VerifiedCall,
+        call: &AuthenticatedApiCall,
         scope: Option<&AllowedResources>,
     ) -> Result<Vec<u8>, ApiError> {
         let first_table = OnceLock::new();
@@ -126,7 +130,7 @@ impl DynamoDbService {
         };
         let body = unpack(&call.headers, &call.body)?;
         if context.region.tables_per_key
-            && let Some(namespace) = table_prefix(&call.access_key).map(TableNamespace)
+            && let Some(namespace) = table_prefix(&call.access_key).map(TestModeTablePrefix)
         {
             let body = namespace.request(context.operation, body);
             return namespace.answer(context.operation, Box::pin(perform(&context, &body)).await);
@@ -156,7 +160,7 @@ async fn perform(context: &RequestContext<'_>, body: &Bytes) -> Result<Vec<u8>, 
 }
 
 /// The operation's name.
-fn operation(call: &VerifiedCall) -> Option<&str> {
+fn operation(call: &AuthenticatedApiCall) -> Option<&str> {
     let target = str::from_utf8(call.headers.get(&TARGET)?.as_bytes()).ok()?;
     target
         .strip_prefix("DynamoDB_20120810.")
@@ -193,7 +197,7 @@ fn respond(
 
 /// Maps a gateway error to DynamoDB's HTTP status and error code. DynamoDB has its own code names, and returns 400 for every
 /// signature error.
-fn refusal(error: &FrontDoorError) -> (StatusCode, &'static str) {
+fn refusal(error: &ApiListenerError) -> (StatusCode, &'static str) {
     let code = match error.code {
         "MissingAuthenticationToken" => "MissingAuthenticationTokenException",
         "IncompleteSignature" => "IncompleteSignatureException",
@@ -208,7 +212,7 @@ fn refusal(error: &FrontDoorError) -> (StatusCode, &'static str) {
     (StatusCode::BAD_REQUEST, code)
 }
 
-fn refuse(request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+fn refuse(request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
     let (status, code) = refusal(error);
     let body = json!({
         "__type": format!("com.amazon.coral.service#{code}"),
@@ -228,28 +232,38 @@ impl AwsService for DynamoDbService {
         target.is_some_and(|target| target.as_bytes().starts_with(b"DynamoDB"))
     }
 
-    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
+    fn operation(&self, call: &AuthenticatedApiCall) -> Option<AuditedOperation> {
         target_operation(call).map(Op::audited)
     }
 
-    fn needs<'a>(&'a self, call: &'a VerifiedCall, depth: ContextDepth) -> RequiredPermissions<'a> {
-        let needs = self.needs_of(call, depth).map_err(|error| FrontDoorError {
-            status: error.status,
-            code: error.code,
-            message: error.message,
-        });
+    fn needs<'a>(
+        &'a self,
+        call: &'a AuthenticatedApiCall,
+        depth: RequiredContextLevel,
+    ) -> PermissionsFuture<'a> {
+        let needs = self
+            .needs_of(call, depth)
+            .map_err(|error| ApiListenerError {
+                status: error.status,
+                code: error.code,
+                message: error.message,
+            });
         Box::pin(std::future::ready(needs))
     }
 
-    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
+    fn call(&self, call: AuthenticatedApiCall) -> ApiResponseFuture<'_> {
         self.serve(call, None)
     }
 
-    fn call_within(&self, call: VerifiedCall, scope: AllowedResources) -> ApiResponseFuture<'_> {
+    fn call_within(
+        &self,
+        call: AuthenticatedApiCall,
+        scope: AllowedResources,
+    ) -> ApiResponseFuture<'_> {
         self.serve(call, Some(scope))
     }
 
-    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+    fn refuse(&self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
         refuse(request_id, error)
     }
 }

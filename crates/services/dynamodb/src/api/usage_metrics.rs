@@ -9,13 +9,13 @@ use quorate_control::{StoredRecord, View};
 use quorate_dynamo_store::ChangeConsumerId;
 use quorate_metrics::{MetricRecorder, MetricSubject, SampleSummary};
 
+use crate::api::call_counters::OPERATIONS;
 use crate::api::catalog_gauges::record_levels;
-use crate::api::counters::OPERATIONS;
 use crate::api::error::ApiError;
-use crate::api::hot_keys::HotKeys;
+use crate::api::hot_keys::ContributorKeyTracker;
 use crate::api::items::admission::is_throttled;
 use crate::api::streams::label_of;
-use crate::model::{Billing, IndexNumber, TableNumber, TableRecord};
+use crate::model::{IndexNumber, TableBillingMode, TableNumber, TableRecord};
 
 pub(super) const NAMESPACE: &str = "AWS/DynamoDB";
 pub(super) const READ_UNITS: &str = "ConsumedReadCapacityUnits";
@@ -25,7 +25,7 @@ const LATENCY: &str = "SuccessfulRequestLatency";
 
 /// The subject that a DynamoDB metric is counted for, which determines its CloudWatch dimensions.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum UsageSubject {
+pub(super) enum UsageMetricScope {
     Region,
     /// The metric is of one GSI, or of the table itself.
     Index(TableNumber, IndexNumber),
@@ -34,18 +34,18 @@ pub(super) enum UsageSubject {
     Stream(TableNumber, u64),
 }
 
-type MetricSummaries = HashMap<(UsageSubject, &'static str), SampleSummary>;
+type MetricSummaries = HashMap<(UsageMetricScope, &'static str), SampleSummary>;
 
 /// The samples of DynamoDB's CloudWatch metrics that were counted in the current minute, in one region.
 #[derive(Default)]
 pub struct UsageMetrics {
     counted: Mutex<MetricSummaries>,
     /// The request counts by key, for Contributor Insights.
-    pub hot_keys: HotKeys,
+    pub hot_keys: ContributorKeyTracker,
 }
 
 impl UsageMetrics {
-    pub(super) fn count(&self, of: UsageSubject, metric: &'static str, value: f64) {
+    pub(super) fn count(&self, of: UsageMetricScope, metric: &'static str, value: f64) {
         self.counted
             .lock()
             .expect("no holder panics")
@@ -76,7 +76,7 @@ impl UsageMetrics {
                 + usize::from(error.code == "TransactionConflictException");
             if conflicts > 0 {
                 self.count(
-                    UsageSubject::Index(table, IndexNumber::TABLE),
+                    UsageMetricScope::Index(table, IndexNumber::TABLE),
                     "TransactionConflict",
                     conflicts as f64,
                 );
@@ -84,30 +84,30 @@ impl UsageMetrics {
         }
         match (known, error) {
             (Some((table, operation)), None) => self.count(
-                UsageSubject::Operation(table, operation),
+                UsageMetricScope::Operation(table, operation),
                 LATENCY,
                 took.as_secs_f64() * 1_000.0,
             ),
             (Some((table, operation)), Some(error)) if error.status.is_server_error() => self
                 .count(
-                    UsageSubject::Operation(table, operation),
+                    UsageMetricScope::Operation(table, operation),
                     "SystemErrors",
                     1.0,
                 ),
             (Some((table, operation)), Some(error)) if is_throttled(error) => self.count(
-                UsageSubject::Operation(table, operation),
+                UsageMetricScope::Operation(table, operation),
                 "ThrottledRequests",
                 1.0,
             ),
             (Some((table, _)), Some(error)) if error.code == "ConditionalCheckFailedException" => {
                 self.count(
-                    UsageSubject::Index(table, IndexNumber::TABLE),
+                    UsageMetricScope::Index(table, IndexNumber::TABLE),
                     "ConditionalCheckFailedRequests",
                     1.0,
                 );
             }
             (_, Some(error)) if error.status.is_client_error() => {
-                self.count(UsageSubject::Region, "UserErrors", 1.0)
+                self.count(UsageMetricScope::Region, "UserErrors", 1.0)
             }
             _ => {}
         }
@@ -155,13 +155,13 @@ fn record(
                     SampleSummary::of(value as f64, 1.0),
                 )
             };
-            if record.billing == Billing::Provisioned {
+            if record.billing == TableBillingMode::Provisioned {
                 set("ProvisionedReadCapacityUnits", throughput.read);
                 set("ProvisionedWriteCapacityUnits", throughput.write);
             }
             // Report zeros for idle tables: auto scaling must be able to tell an idle minute from one that nobody measured.
             let idle = [READ_UNITS, WRITE_UNITS].into_iter().filter(|metric| {
-                !counted.contains_key(&(UsageSubject::Index(record.number, index), metric))
+                !counted.contains_key(&(UsageMetricScope::Index(record.number, index), metric))
             });
             idle.for_each(|metric| set(metric, 0));
             subjects.insert((record.number, index), subject);
@@ -169,16 +169,16 @@ fn record(
     }
     for ((of, metric), samples) in counted {
         let subject = match *of {
-            UsageSubject::Region => Some(MetricSubject::new(NAMESPACE)),
-            UsageSubject::Stream(table, tap) => {
+            UsageMetricScope::Region => Some(MetricSubject::new(NAMESPACE)),
+            UsageMetricScope::Stream(table, tap) => {
                 subjects.get(&(table, IndexNumber::TABLE)).map(|table| {
                     table
                         .with("Operation", "GetRecords")
                         .with("StreamLabel", &label_of(ChangeConsumerId(tap)))
                 })
             }
-            UsageSubject::Index(table, index) => subjects.get(&(table, index)).cloned(),
-            UsageSubject::Operation(table, operation) => subjects
+            UsageMetricScope::Index(table, index) => subjects.get(&(table, index)).cloned(),
+            UsageMetricScope::Operation(table, operation) => subjects
                 .get(&(table, IndexNumber::TABLE))
                 .map(|table| table.with("Operation", operation)),
         };

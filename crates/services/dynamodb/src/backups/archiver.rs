@@ -10,18 +10,18 @@ use std::ops::Range;
 use quorate_archive::ArchiveError;
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
-use quorate_dynamo_store::{ChangeLogExtent, ChangeSequence, ItemChange, PartitionId};
+use quorate_dynamo_store::{ChangeLogSnapshot, ChangeSequence, ItemChange, PartitionId};
 
 use crate::backups::error::BackupJobError;
 use crate::backups::file_format::{BackupFileReader, BackupFileWriter};
 use crate::backups::job_context::BackupJobContext;
-use crate::backups::records::{close, fix_point, is_read};
-use crate::messages::{ChangeLogOp, PartitionOp, PartitionResponse};
+use crate::backups::record_updates::{close, fix_point, is_read};
+use crate::messages::{ChangeLogRequest, PartitionOp, PartitionResponse};
 use crate::model::{
-    ArchivedLogEnd, Backup, BackupChain, BackupKind, BackupState, BaseBackup, IndexNumber,
-    PartitionNumber, TableRecord, TableStatus,
+    ArchivedLogEnd, BackupChain, BackupState, BaseBackup, IndexNumber, PartitionNumber,
+    TableBackupOrigin, TableBackupRecord, TableRecord, TableStatus,
 };
-use crate::routing::{PartitionAddress, RouteError};
+use crate::routing::{PartitionAddress, PartitionCallError};
 
 /// The size limit of one file of a base backup. A node's disk needs this much free space.
 const FILE_BYTES_MAX: u64 = 256 << 20;
@@ -31,7 +31,7 @@ pub(super) async fn step(site: &BackupJobContext, id: &str) -> Result<(), Backup
     // Confirm that this region owns the backup archive before reading the backup's record. A region that was restored from
     // another's archive first closes this backup. Otherwise it would append to the original region's change log.
     let confirmed = async { Ok::<_, BackupJobError>(site.archive()?.owned().await?) }.await;
-    let Some(stored) = site.catalog.read::<Backup>(id).await? else {
+    let Some(stored) = site.catalog.read::<TableBackupRecord>(id).await? else {
         return Ok(());
     };
     let mut archiver = BackupArchiver { site, stored };
@@ -43,7 +43,9 @@ pub(super) async fn step(site: &BackupJobContext, id: &str) -> Result<(), Backup
     };
     if let Err(error) = &done {
         let why = error.to_string();
-        let note = |backup: &mut Backup| backup.trouble.replace(why.clone()).as_ref() != Some(&why);
+        let note = |backup: &mut TableBackupRecord| {
+            backup.trouble.replace(why.clone()).as_ref() != Some(&why)
+        };
         site.catalog.update(id, note).await?;
     }
     done
@@ -51,11 +53,11 @@ pub(super) async fn step(site: &BackupJobContext, id: &str) -> Result<(), Backup
 
 struct BackupArchiver<'a> {
     site: &'a BackupJobContext,
-    stored: StoredRecord<Backup>,
+    stored: StoredRecord<TableBackupRecord>,
 }
 
 impl BackupArchiver<'_> {
-    fn backup(&self) -> &Backup {
+    fn backup(&self) -> &TableBackupRecord {
         &self.stored.record
     }
 
@@ -79,10 +81,13 @@ impl BackupArchiver<'_> {
             .iter()
             .filter(|extent| extent.log.kept(tap) != Some(extent.log.next))
         {
-            self.ask(extent.partition, ChangeLogOp::Release(tap, extent.log.next))
-                .await?;
+            self.ask(
+                extent.partition,
+                ChangeLogRequest::Release(tap, extent.log.next),
+            )
+            .await?;
         }
-        if matches!(self.backup().kind, BackupKind::Continuous(_)) {
+        if matches!(self.backup().kind, TableBackupOrigin::Continuous(_)) {
             self.forget_old().await?;
         } else if point_in_time.is_some_and(|point_in_time| chain.reaches(point_in_time)) {
             close(&self.site.catalog, &self.stored, BackupState::Whole).await?;
@@ -98,11 +103,11 @@ impl BackupArchiver<'_> {
             .read::<TableRecord>(&self.backup().table_name)?;
         let table = table.ok_or(BackupJobError::Overtaken)?.record;
         if table.status == TableStatus::Deleting
-            && matches!(self.backup().kind, BackupKind::Continuous(_))
+            && matches!(self.backup().kind, TableBackupOrigin::Continuous(_))
             && self.restores_latest().await?
         {
-            let last = Backup {
-                kind: BackupKind::OfDeleted,
+            let last = TableBackupRecord {
+                kind: TableBackupOrigin::OfDeleted,
                 final_size: Some(self.measure().await?),
                 point_in_time: None,
                 table,
@@ -129,7 +134,7 @@ impl BackupArchiver<'_> {
             match self.site.archive()?.verify(&name.parse()?).await {
                 Err(ArchiveError::Corrupt { .. } | ArchiveError::NotFound { .. }) => {
                     let damaged_attempt = Some(attempt);
-                    self.replace(Backup {
+                    self.replace(TableBackupRecord {
                         damaged_attempt,
                         ..self.backup().clone()
                     })
@@ -158,7 +163,7 @@ impl BackupArchiver<'_> {
                 )
                 .await?
             else {
-                return Err(RouteError::unexpected().into());
+                return Err(PartitionCallError::unexpected().into());
             };
             items += measured.items;
             bytes += measured.bytes;
@@ -170,7 +175,7 @@ impl BackupArchiver<'_> {
         let backup = self.backup();
         backup.chain.bases.last().is_none_or(|last| {
             let age_ms = UnixMillis::now().millis_since(last.from.max(backup.created_at()));
-            let is_old = matches!(backup.kind, BackupKind::Continuous(_))
+            let is_old = matches!(backup.kind, TableBackupOrigin::Continuous(_))
                 && backup.chain.log.end > last.log.end
                 && u128::from(age_ms) >= self.site.base_every.as_millis();
             is_old || Some(last.attempt) <= backup.damaged_attempt
@@ -209,10 +214,10 @@ impl BackupArchiver<'_> {
                 let to = PartitionAddress::within(&backup.table_name, &backup.table, position);
                 let PartitionResponse::Copied(items, row) = site
                     .calls
-                    .send_idempotent(&to, PartitionOp::Changes(ChangeLogOp::Copy(row)))
+                    .send_idempotent(&to, PartitionOp::Changes(ChangeLogRequest::Copy(row)))
                     .await?
                 else {
-                    return Err(RouteError::unexpected().into());
+                    return Err(PartitionCallError::unexpected().into());
                 };
                 base.items += items.len() as u64;
                 base.bytes += items.iter().map(ItemChange::bytes).sum::<usize>() as u64;
@@ -230,7 +235,7 @@ impl BackupArchiver<'_> {
     async fn extend_log(
         &self,
         chain: &mut BackupChain,
-    ) -> Result<Vec<ChangeLogExtent>, BackupJobError> {
+    ) -> Result<Vec<ChangeLogSnapshot>, BackupJobError> {
         let site = self.site;
         let backup = self.backup();
         loop {
@@ -291,7 +296,7 @@ impl BackupArchiver<'_> {
     ) -> Result<(), BackupJobError> {
         while !range.is_empty() {
             let PartitionResponse::Changes(Some(page)) =
-                self.ask(of, ChangeLogOp::Page(range.clone())).await?
+                self.ask(of, ChangeLogRequest::Page(range.clone())).await?
             else {
                 return Err(BackupJobError::Overtaken);
             };
@@ -310,8 +315,8 @@ impl BackupArchiver<'_> {
     async fn ask(
         &self,
         partition: PartitionId,
-        op: ChangeLogOp,
-    ) -> Result<PartitionResponse, RouteError> {
+        op: ChangeLogRequest,
+    ) -> Result<PartitionResponse, PartitionCallError> {
         let to = PartitionAddress::Partition(PartitionNumber(partition.0));
         self.site
             .calls
@@ -323,7 +328,11 @@ impl BackupArchiver<'_> {
     /// have changed the rest of the record.
     async fn note(&mut self, chain: &BackupChain) -> Result<(), BackupJobError> {
         let before = self.backup().chain.clone();
-        let read = self.site.catalog.read::<Backup>(&self.stored.id).await?;
+        let read = self
+            .site
+            .catalog
+            .read::<TableBackupRecord>(&self.stored.id)
+            .await?;
         let read = read
             .filter(|read| read.record.chain == before && read.record.state == BackupState::Open);
         self.stored = read.ok_or(BackupJobError::Overtaken)?;
@@ -332,7 +341,7 @@ impl BackupArchiver<'_> {
             .trouble
             .clone()
             .filter(|_| chain.end == before.end);
-        self.replace(Backup {
+        self.replace(TableBackupRecord {
             chain: chain.clone(),
             trouble,
             ..self.backup().clone()
@@ -340,7 +349,7 @@ impl BackupArchiver<'_> {
         .await
     }
 
-    async fn replace(&mut self, record: Backup) -> Result<(), BackupJobError> {
+    async fn replace(&mut self, record: TableBackupRecord) -> Result<(), BackupJobError> {
         self.stored.revision = self
             .site
             .catalog
@@ -357,7 +366,7 @@ impl BackupArchiver<'_> {
         if old.is_empty() || self.is_read()? {
             return Ok(());
         }
-        self.replace(Backup {
+        self.replace(TableBackupRecord {
             chain: chain.clone(),
             ..self.backup().clone()
         })

@@ -22,10 +22,10 @@ use crate::backups::job_context::BackupJobContext;
 use crate::messages::{BulkLoadMessage, SEED};
 use crate::model::partition_spec::spec_of;
 use crate::model::{
-    HashRange, IdCounter, IndexBackfillMethod, IndexNumber, NodeDataFolder, PartitionNumber,
-    PartitionRecord, PartitionState, TableNumber, TableRecord,
+    HashRange, IndexBackfillMethod, IndexNumber, NodeDataFolderRecord, PartitionNumber,
+    PartitionRecord, PartitionState, TableNumber, TableNumberCounters, TableRecord,
 };
-use crate::routing::RouteError;
+use crate::routing::PartitionCallError;
 
 /// The timeout for sending one part of a bulk load. A slower node is left out, and gets Raft snapshots later.
 const PART_WAIT: Duration = Duration::from_secs(30);
@@ -76,7 +76,10 @@ pub(super) fn supported_by_all<'n>(
     nodes: impl IntoIterator<Item = &'n NodeId>,
 ) -> Result<bool, BackupJobError> {
     for node in nodes {
-        let home = site.catalog.view().read::<NodeDataFolder>(node.as_str())?;
+        let home = site
+            .catalog
+            .view()
+            .read::<NodeDataFolderRecord>(node.as_str())?;
         if !home.is_some_and(|home| home.record.takes_seeds) {
             return Ok(false);
         }
@@ -93,7 +96,7 @@ pub(super) async fn seed(
     mut seeds: BulkLoadRows,
 ) -> Result<(), BackupJobError> {
     tracing::info!(table = table.id, ?goal, "a table is being seeded");
-    let number = allocate_numbers(site, IdCounter::next_table).await?;
+    let number = allocate_numbers(site, TableNumberCounters::next_table).await?;
     let mut sender = BulkLoadSender {
         site,
         left_out: BTreeMap::new(),
@@ -107,7 +110,7 @@ pub(super) async fn seed(
         for (id, range) in old.record.successors.iter().copied().zip(ranges) {
             let mut record = successor(old, range);
             goal.number_successor(&mut record, number);
-            let spec = spec_of(&table.record, &record).ok_or(RouteError::Gone)?;
+            let spec = spec_of(&table.record, &record).ok_or(PartitionCallError::Gone)?;
             let nodes = &old.record.replicas;
             let begin = BulkLoadMessage::Begin(id, Box::new(spec.clone()));
             sender.send(nodes, &begin).await?;
@@ -136,14 +139,14 @@ where
 /// Allocates new table or partition numbers for a bulk load, by applying `take` to the region's counter in the catalog.
 async fn allocate_numbers<T>(
     site: &BackupJobContext,
-    take: impl Fn(&mut IdCounter) -> T,
+    take: impl Fn(&mut TableNumberCounters) -> T,
 ) -> Result<T, BackupJobError> {
     let taken = std::sync::Mutex::new(None);
-    let change = |counter: &mut IdCounter| {
+    let change = |counter: &mut TableNumberCounters| {
         *taken.lock().expect("no holder panics") = Some(take(counter));
         true
     };
-    retry_after_election(|| site.catalog.update(IdCounter::ID, change)).await?;
+    retry_after_election(|| site.catalog.update(TableNumberCounters::ID, change)).await?;
     taken
         .into_inner()
         .expect("no holder panics")
@@ -183,7 +186,8 @@ async fn name_successors(
     old: &mut StoredRecord<PartitionRecord>,
     count: usize,
 ) -> Result<(), BackupJobError> {
-    let take = |counter: &mut IdCounter| (0..count).map(|_| counter.next_partition()).collect();
+    let take =
+        |counter: &mut TableNumberCounters| (0..count).map(|_| counter.next_partition()).collect();
     old.record.successors = allocate_numbers(site, take).await?;
     old.revision = retry_after_election(|| async {
         match site.catalog.read::<PartitionRecord>(&old.id).await? {

@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use quorate_base::RegionName;
-use quorate_neighbours::BackupShares;
+use quorate_neighbours::RegionBackupShares;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Catalog, RegionLinks};
-use quorate_kms::{KeyError, require_usable};
+use quorate_control::{Catalog, CrossRegionCaller};
+use quorate_kms::{KeyUseError, require_usable};
 use quorate_neighbours::offer;
 use quorate_region::transport::RpcRouter;
 
-use crate::model::{Backup, TableRecord};
+use crate::model::{TableBackupRecord, TableRecord};
 use crate::routing::PartitionClient;
 
-/// The RPC that takes a backup's id, and returns the [`Backup`] if it exists.
+/// The RPC that takes a backup's id, and returns the [`TableBackupRecord`] if it exists.
 pub(crate) const BACKUP: &str = "dynamodb.backup";
 /// The RPC that takes a table's name, and returns its [`CrossRegionPitrSource`] if the table exists.
 pub(crate) const RECOVERY: &str = "dynamodb.recovery";
@@ -24,14 +24,14 @@ pub(crate) const RECOVERY: &str = "dynamodb.recovery";
 pub(crate) struct CrossRegionPitrSource {
     pub(crate) table: TableRecord,
     /// The table's continuous backup, and a timestamp that covers all of the table's acknowledged writes.
-    pub(crate) backup: Option<(Backup, UnixMillis)>,
+    pub(crate) backup: Option<(TableBackupRecord, UnixMillis)>,
 }
 
 /// Registers the RPC handlers through which other regions find this region's backups.
 pub(crate) fn route(
     catalog: &Catalog,
     calls: Arc<PartitionClient>,
-    links: &Arc<RegionLinks>,
+    links: &Arc<CrossRegionCaller>,
     router: &mut RpcRouter,
 ) {
     let backups = catalog.clone();
@@ -48,9 +48,9 @@ async fn backup(
     catalog: Catalog,
     from: RegionName,
     id: String,
-) -> Result<Option<Backup>, KeyError> {
+) -> Result<Option<TableBackupRecord>, KeyUseError> {
     let found = catalog
-        .read::<Backup>(&id)
+        .read::<TableBackupRecord>(&id)
         .await?
         .map(|stored| stored.record);
     let key = found
@@ -58,7 +58,7 @@ async fn backup(
         .and_then(|backup| backup.table.sse_key_arn.as_deref());
     require_usable(catalog.view(), key)?;
     if let Some(backup) = &found {
-        BackupShares::of(&catalog, &from)
+        RegionBackupShares::of(&catalog, &from)
             .open_folder(backup.folder())
             .await?;
     }
@@ -69,7 +69,7 @@ async fn recovery(
     catalog: Catalog,
     calls: Arc<PartitionClient>,
     name: String,
-) -> Result<Option<CrossRegionPitrSource>, KeyError> {
+) -> Result<Option<CrossRegionPitrSource>, KeyUseError> {
     let Some(table) = catalog
         .read::<TableRecord>(&name)
         .await?
@@ -82,7 +82,7 @@ async fn recovery(
     if let Some(tap) = table.taps.recovery()
         && let Some(stored) = catalog
             .view()
-            .read::<Backup>(&Backup::id_of(table.number, tap))?
+            .read::<TableBackupRecord>(&TableBackupRecord::id_of(table.number, tap))?
     {
         let present = super::present(&calls, &table, &stored.record).await;
         backup = Some((stored.record, present));

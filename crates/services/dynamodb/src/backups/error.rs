@@ -4,7 +4,7 @@ use quorate_archive::ArchiveError;
 use quorate_control::CatalogError;
 use quorate_dynamo_store::StoreError;
 
-use crate::routing::RouteError;
+use crate::routing::PartitionCallError;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum BackupJobError {
@@ -13,7 +13,7 @@ pub(super) enum BackupJobError {
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]
-    Route(#[from] RouteError),
+    Route(#[from] PartitionCallError),
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]

@@ -10,7 +10,7 @@ use flate2::write::GzEncoder;
 use md5::{Digest, Md5};
 use serde_json::{Value, json};
 
-use quorate_archive::Bucket;
+use quorate_archive::UserBucket;
 use quorate_base::UnixMillis;
 use quorate_dynamo_lang::{AttributeValue, Item, KeySchema, Number, item_bytes};
 use quorate_dynamo_store::ItemChange;
@@ -18,7 +18,7 @@ use quorate_dynamo_store::ItemChange;
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::backups::reader::BackupReader;
-use crate::model::{Export, ExportImportJob, ExportImportTotals};
+use crate::model::{ExportImportJob, ExportImportTotals, ExportSettings};
 
 /// The size limit of one export file, whose lines are held in memory.
 const FILE_BYTES_MAX: usize = 32 << 20;
@@ -27,7 +27,7 @@ pub(super) async fn export(
     site: &BackupJobContext,
     id: &str,
     transfer: &ExportImportJob,
-    export: &Export,
+    export: &ExportSettings,
 ) -> Result<ExportImportTotals, BackupJobError> {
     let bucket = site.archive()?.bucket(&transfer.place.bucket)?;
     bucket
@@ -62,10 +62,10 @@ pub(super) async fn export(
 }
 
 struct ExportFileWriter<'a> {
-    bucket: Bucket,
+    bucket: UserBucket,
     id: &'a str,
     transfer: &'a ExportImportJob,
-    export: &'a Export,
+    export: &'a ExportSettings,
     schema: KeySchema,
     /// The buffered lines of the export file being written. The next field counts them.
     lines: Vec<u8>,

@@ -8,7 +8,7 @@ use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::backups::{export, import};
 use crate::model::{
-    DAY_MS, ExportImportJob, ExportImportTotals, ExportOrImport, InitialItemsSource, TableRecord,
+    DAY_MS, ExportImportJob, ExportImportTotals, ExportOrImport, NewTableDataSource, TableRecord,
     TableStatus,
 };
 
@@ -49,7 +49,7 @@ pub(super) async fn step(site: &BackupJobContext, id: &str) -> Result<(), Backup
         let mut txn = Txn::new().replace(&stored, &ended);
         if let ExportOrImport::Import(import) = &transfer.way
             && let Some(table) = catalog.read::<TableRecord>(&import.table_name).await?
-            && matches!(&table.record.filling, Some(InitialItemsSource::Import(own)) if own == id)
+            && matches!(&table.record.filling, Some(NewTableDataSource::Import(own)) if own == id)
         {
             let mut record = TableRecord {
                 filling: None,

@@ -2,14 +2,14 @@
 
 use serde_json::json;
 
-use quorate_archive::Bucket;
+use quorate_archive::UserBucket;
 use quorate_dynamo_files::read_items;
 use quorate_dynamo_lang::item_bytes;
 
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::backups::table_fill::NewTableLoader;
-use crate::model::{ExportImportJob, ExportImportTotals, Import};
+use crate::model::{ExportImportJob, ExportImportTotals, ImportSettings};
 
 /// Where the logs of imports lie in their bucket. They are never imported.
 const LOGS: &str = "AWSDynamoDB/import-logs/";
@@ -21,7 +21,7 @@ pub(super) async fn import(
     site: &BackupJobContext,
     id: &str,
     transfer: &ExportImportJob,
-    import: &Import,
+    import: &ImportSettings,
 ) -> Result<ExportImportTotals, BackupJobError> {
     let place = &transfer.place;
     let bucket = site.archive()?.bucket(&place.bucket)?;
@@ -84,7 +84,7 @@ impl ImportErrorLog {
         }
     }
 
-    async fn store(mut self, bucket: &Bucket, key: &str) -> ExportImportTotals {
+    async fn store(mut self, bucket: &UserBucket, key: &str) -> ExportImportTotals {
         let Some(first) = self.lines.lines().next().map(str::to_owned) else {
             return self.tally;
         };

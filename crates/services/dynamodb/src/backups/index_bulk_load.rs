@@ -2,14 +2,14 @@
 
 use quorate_base::NodeId;
 use quorate_control::{NodeRecord, StoredRecord};
-use quorate_dynamo_store::{BulkLoadRows, NewGsiRows, UnsortedGsiRows};
+use quorate_dynamo_store::{BulkLoadRows, GsiBackfillPage, UnsortedGsiRows};
 
 use crate::backups::bulk_load::{self, BulkLoadTarget};
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::messages::{PartitionOp, PartitionResponse};
 use crate::model::{IndexBackfillMethod, IndexNumber, PartitionRecord, TableRecord};
-use crate::routing::{PartitionAddress, RouteError};
+use crate::routing::{PartitionAddress, PartitionCallError};
 
 /// Bulk-loads a new GSI, or falls back to a backfill through the Raft logs.
 pub(super) async fn step(
@@ -76,8 +76,8 @@ async fn gather(
                 .send_idempotent(&to, PartitionOp::IndexRows(index, row))
                 .await?
             {
-                PartitionResponse::IndexRows(page) => Ok::<NewGsiRows, _>(page),
-                _ => Err(RouteError::unexpected()),
+                PartitionResponse::IndexRows(page) => Ok::<GsiBackfillPage, _>(page),
+                _ => Err(PartitionCallError::unexpected()),
             }
         })
     };

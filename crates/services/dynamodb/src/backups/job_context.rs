@@ -8,10 +8,10 @@ use tokio::sync::watch;
 
 use quorate_archive::{Archive, ObjectName};
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Catalog, RegionLinks};
+use quorate_control::{Catalog, CrossRegionCaller};
 
 use crate::backups::error::BackupJobError;
-use crate::model::Backup;
+use crate::model::TableBackupRecord;
 use crate::routing::PartitionClient;
 
 /// The dependencies and settings of the DynamoDB backup jobs on one node.
@@ -27,7 +27,7 @@ pub struct BackupJobContext {
     pub(crate) split_bytes: u64,
     pub(crate) catalog: Catalog,
     pub(crate) calls: Arc<PartitionClient>,
-    pub(crate) links: Arc<RegionLinks>,
+    pub(crate) links: Arc<CrossRegionCaller>,
     pub(crate) archive: Option<Archive>,
 }
 
@@ -37,7 +37,7 @@ impl BackupJobContext {
     }
 }
 
-impl Backup {
+impl TableBackupRecord {
     /// The backup's folder in the archive. Regions may share an archive: the table's UUID keeps them apart.
     pub(super) fn folder(&self) -> String {
         format!("dynamodb/{}/{}", self.table.table_id, self.id())

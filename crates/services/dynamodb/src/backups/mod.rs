@@ -15,11 +15,11 @@ mod index_bulk_load;
 mod job_context;
 mod raft_loader;
 mod reader;
-mod records;
+mod record_updates;
 mod restore;
 mod scheduler;
 mod table_fill;
 
 pub use job_context::BackupJobContext;
-pub(crate) use records::{close, fix_point, is_read, present};
+pub(crate) use record_updates::{close, fix_point, is_read, present};
 pub use scheduler::run_backups;

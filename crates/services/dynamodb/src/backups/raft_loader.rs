@@ -13,9 +13,9 @@ use quorate_dynamo_store::{BulkLoadRows, WriteOp};
 
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
-use crate::messages::{LoadWriteOutcome, PartitionOp, PartitionResponse};
+use crate::messages::{PartitionOp, PartitionResponse, TableFillWriteOutcome};
 use crate::model::{IndexNumber, PartitionNumber, TableRecord};
-use crate::routing::{PartitionAddress, RouteError};
+use crate::routing::{PartitionAddress, PartitionCallError};
 
 const BATCH_ITEMS_MAX: usize = 1_000;
 const BATCH_BYTES_MAX: usize = 2 << 20;
@@ -33,7 +33,7 @@ pub(super) async fn load(
         let deadline = Instant::now() + BATCH_WAIT;
         while let Some(why) = send(site, table, &mut batch).await? {
             if Instant::now() >= deadline {
-                return Err(RouteError::Unavailable(why).into());
+                return Err(PartitionCallError::Unavailable(why).into());
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -71,7 +71,7 @@ async fn send(
     for write in waiting.drain(..) {
         let key = schema.encode(write.key());
         let partition = key.and_then(|key| route.at(IndexNumber::TABLE, hash_position(&key.hash)));
-        let number = partition.ok_or(RouteError::Gone)?.number;
+        let number = partition.ok_or(PartitionCallError::Gone)?.number;
         parts.entry(number).or_default().push(write);
     }
     let sent = parts.into_iter().map(|(number, part)| async move {
@@ -79,16 +79,16 @@ async fn send(
         let op = PartitionOp::Load(part.clone());
         let fates = match site.calls.write(&to, op).await {
             Ok(PartitionResponse::Loaded(fates)) => fates,
-            other => vec![LoadWriteOutcome::Again(format!("{other:?}")); part.len()],
+            other => vec![TableFillWriteOutcome::Again(format!("{other:?}")); part.len()],
         };
         part.into_iter().zip(fates)
     });
     let mut again = None;
     for (write, fate) in join_all(sent).await.into_iter().flatten() {
         match fate {
-            LoadWriteOutcome::Done => {}
-            LoadWriteOutcome::Invalid(why) => return Err(BackupJobError::Refused(why)),
-            LoadWriteOutcome::Again(why) => {
+            TableFillWriteOutcome::Done => {}
+            TableFillWriteOutcome::Invalid(why) => return Err(BackupJobError::Refused(why)),
+            TableFillWriteOutcome::Again(why) => {
                 waiting.push(write);
                 again = Some(why);
             }

@@ -3,13 +3,13 @@
 use tempfile::TempDir;
 
 use quorate_base::UnixMillis;
-use quorate_dynamo_store::{ItemChange, NetChanges};
+use quorate_dynamo_store::{ItemChange, NetItemChangeMap};
 use quorate_neighbours::NeighbourRegion;
 
 use crate::backups::error::BackupJobError;
 use crate::backups::file_format::BackupFileReader;
 use crate::backups::job_context::BackupJobContext;
-use crate::model::{Backup, BackupPoint, BackupState, BaseBackup};
+use crate::model::{BackupRestorePoint, BackupState, BaseBackup, TableBackupRecord};
 
 /// The polling interval for another region's backup.
 const ASK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
@@ -17,9 +17,9 @@ const ASK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
 pub(super) struct BackupReader<'a> {
     site: &'a BackupJobContext,
     far: Option<NeighbourRegion>,
-    pub(super) backup: Backup,
+    pub(super) backup: TableBackupRecord,
     point_in_time: UnixMillis,
-    changed: NetChanges,
+    changed: NetItemChangeMap,
     _folder: TempDir,
 }
 
@@ -27,7 +27,7 @@ impl<'a> BackupReader<'a> {
     /// Opens a backup, waiting until the archive reaches the target time.
     pub(super) async fn open(
         site: &'a BackupJobContext,
-        of: &BackupPoint,
+        of: &BackupRestorePoint,
     ) -> Result<BackupReader<'a>, BackupJobError> {
         let mut wakeup = site.catalog.view().subscribe();
         let far = of
@@ -35,7 +35,7 @@ impl<'a> BackupReader<'a> {
             .as_ref()
             .map(|region| NeighbourRegion::new(&site.links, region));
         let backup = loop {
-            let backup: Option<Backup> = match &far {
+            let backup: Option<TableBackupRecord> = match &far {
                 Some(far) => far.ask(super::cross_region::BACKUP, &of.backup).await?,
                 None => site
                     .catalog
@@ -61,7 +61,7 @@ impl<'a> BackupReader<'a> {
             far,
             backup,
             point_in_time: of.point_in_time,
-            changed: NetChanges::open(folder.path())?,
+            changed: NetItemChangeMap::open(folder.path())?,
             _folder: folder,
         })
     }

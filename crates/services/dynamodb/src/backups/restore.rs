@@ -11,7 +11,8 @@ use crate::backups::job_context::BackupJobContext;
 use crate::backups::reader::BackupReader;
 use crate::backups::table_fill::NewTableLoader;
 use crate::model::{
-    BackupPoint, FailedRestore, InitialItemsSource, SettingsToReenable, TableRecord, TableStatus,
+    BackupRestorePoint, FailedRestore, NewTableDataSource, SettingsToReenable, TableRecord,
+    TableStatus,
 };
 
 /// The most consecutive attempts to restore a table that may fail with a non-transient error, such as a damaged archive object.
@@ -24,7 +25,7 @@ pub(super) async fn restore(site: &BackupJobContext, name: &str) -> Result<(), B
     let Some(table) = site.catalog.read::<TableRecord>(name).await? else {
         return Ok(());
     };
-    let Some(InitialItemsSource::Restore { from, .. }) = &table.record.filling else {
+    let Some(NewTableDataSource::Restore { from, .. }) = &table.record.filling else {
         return Ok(());
     };
     let mut attempts = 0;
@@ -78,12 +79,12 @@ async fn attempt(
     site: &BackupJobContext,
     name: &str,
     table: &TableRecord,
-    from: &BackupPoint,
+    from: &BackupRestorePoint,
 ) -> Result<(), BackupJobError> {
     let mut filled = fill(site, name, table, from).await;
     if let (
         Ok(()),
-        Some(InitialItemsSource::Restore {
+        Some(NewTableDataSource::Restore {
             resumes: Some(resumed),
             ..
         }),
@@ -94,7 +95,7 @@ async fn attempt(
     let note = |now: &mut TableRecord| {
         match (&filled, &mut now.filling) {
             (Ok(()), filling) => *filling = None,
-            (Err(error), Some(InitialItemsSource::Restore { trouble, .. })) => {
+            (Err(error), Some(NewTableDataSource::Restore { trouble, .. })) => {
                 *trouble = Some(error.to_string())
             }
             (Err(_), _) => return false,
@@ -133,7 +134,7 @@ async fn fill(
     site: &BackupJobContext,
     name: &str,
     table: &TableRecord,
-    from: &BackupPoint,
+    from: &BackupRestorePoint,
 ) -> Result<(), BackupJobError> {
     let mut fill = NewTableLoader::begin(site, name, &table.table_id).await?;
     let add = async |change: ItemChange| match change.new {

@@ -16,7 +16,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use quorate_base::{BoxedFuture, NodeId, UnixMillis};
 use quorate_control::{
-    CatalogError, CatalogReplica, CatalogTableCache, NodeRecord, View, next_tick,
+    CatalogError, CatalogReplica, DecodedTableCache, NodeRecord, View, next_tick,
 };
 
 use crate::backups::error::BackupJobError;
@@ -24,8 +24,8 @@ use crate::backups::job_context::BackupJobContext;
 use crate::backups::{archiver, export_import, index_bulk_load, restore};
 use crate::messages::FILLS;
 use crate::model::{
-    Backup, BackupKind, BackupState, ExportImportJob, ExportOrImport, IndexNumber,
-    InitialItemsSource, TableRecord, TableStatus,
+    BackupState, ExportImportJob, ExportOrImport, IndexNumber, NewTableDataSource,
+    TableBackupOrigin, TableBackupRecord, TableRecord, TableStatus,
 };
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -128,9 +128,9 @@ async fn runs_elsewhere(site: &BackupJobContext, fill: &String) -> Result<bool, 
 
 #[derive(Default)]
 struct BackupJobRecords {
-    tables: CatalogTableCache<TableRecord>,
-    backups: CatalogTableCache<Backup>,
-    transfers: CatalogTableCache<ExportImportJob>,
+    tables: DecodedTableCache<TableRecord>,
+    backups: DecodedTableCache<TableBackupRecord>,
+    transfers: DecodedTableCache<ExportImportJob>,
 }
 
 impl BackupJobRecords {
@@ -146,7 +146,7 @@ impl BackupJobRecords {
         let restores = self.tables.iter().filter(|table| {
             matches!(
                 table.record.filling,
-                Some(InitialItemsSource::Restore { .. })
+                Some(NewTableDataSource::Restore { .. })
             )
         });
         let transfers = self
@@ -167,13 +167,13 @@ impl BackupJobRecords {
             .collect())
     }
 
-    fn of_backup(&self, backup: &Backup, now: UnixMillis) -> Option<BackupJob> {
+    fn of_backup(&self, backup: &TableBackupRecord, now: UnixMillis) -> Option<BackupJob> {
         let stays = self
             .tables
             .get(&backup.table_name)
             .is_some_and(|table| table.record.status != TableStatus::Deleting);
         let goes_on = stays
-            && matches!(backup.kind, BackupKind::Continuous(_))
+            && matches!(backup.kind, TableBackupOrigin::Continuous(_))
             && !backup.chain.bases.is_empty();
         match backup.state {
             BackupState::Open if goes_on => Some(BackupJob::Log(backup.id())),

@@ -7,14 +7,14 @@ use tokio::time::{Instant, timeout_at};
 use quorate_base::UnixMillis;
 use quorate_control::StoredRecord;
 use quorate_dynamo_lang::{Item, ValidationError};
-use quorate_dynamo_store::{PartitionSpec, UnsortedItems};
+use quorate_dynamo_store::{PartitionSpec, UnsortedBulkLoadItems};
 
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::backups::{bulk_load, raft_loader};
 use crate::model::partition_spec::spec_of;
 use crate::model::{IndexNumber, PartitionRecord, PartitionState, TableRecord};
-use crate::routing::RouteError;
+use crate::routing::PartitionCallError;
 
 /// The timeout for a new table's partitions to start serving. After it the job restarts.
 const SERVING_WAIT: Duration = Duration::from_secs(120);
@@ -27,7 +27,7 @@ pub(super) struct NewTableLoader<'a> {
     /// The table's UUID. It identifies the table here, because a bulk load gives the table a new internal number.
     table_id: &'a str,
     spec: PartitionSpec,
-    items: UnsortedItems,
+    items: UnsortedBulkLoadItems,
 }
 
 impl<'a> NewTableLoader<'a> {
@@ -40,12 +40,12 @@ impl<'a> NewTableLoader<'a> {
         let mut records = partitions.iter().map(|stored| &stored.record);
         let own = records.find(|record| record.index == IndexNumber::TABLE);
         let spec = own.and_then(|own| spec_of(&table.record, own));
-        let spec = spec.ok_or(RouteError::Gone)?;
+        let spec = spec.ok_or(PartitionCallError::Gone)?;
         Ok(NewTableLoader {
             site,
             name,
             table_id,
-            items: UnsortedItems::new(spec.clone(), &site.scratch, UnixMillis::now().0)?,
+            items: UnsortedBulkLoadItems::new(spec.clone(), &site.scratch, UnixMillis::now().0)?,
             spec,
         })
     }
@@ -95,7 +95,7 @@ async fn serving(
         wakeup.mark_unchanged();
         let table = site.catalog.read::<TableRecord>(name).await?;
         let table = table.filter(|t| t.record.table_id == table_id && t.record.filling.is_some());
-        let table = table.ok_or(RouteError::Gone)?;
+        let table = table.ok_or(PartitionCallError::Gone)?;
         let mut partitions = site.catalog.list::<PartitionRecord>().await?;
         partitions.retain(|stored| stored.record.table == table.record.number);
         let serves = |p: &StoredRecord<PartitionRecord>| p.record.state == PartitionState::Serving;
@@ -104,7 +104,7 @@ async fn serving(
         }
         if !matches!(timeout_at(deadline, wakeup.changed()).await, Ok(Ok(()))) {
             let why = String::from("the table's partitions do not serve");
-            return Err(RouteError::Unavailable(why).into());
+            return Err(PartitionCallError::Unavailable(why).into());
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{
-    CatalogError, CatalogTableCache, ChangedKeys, Controller, NodeRoster, PlannedChange,
+    CatalogError, ChangedKeys, Controller, DecodedTableCache, NodeRoster, PlannedCatalogChange,
     StoredRecord, Txn, View,
 };
 
@@ -15,7 +15,8 @@ use crate::controller::replica_replacement::{
 };
 use crate::controller::tables::decide_table;
 use crate::model::{
-    DataFolderId, IdCounter, NodeDataFolder, PartitionRecord, TableRecord, TtlStatus, is_deleted,
+    DataFolderId, NodeDataFolderRecord, PartitionRecord, TableNumberCounters, TableRecord,
+    TtlStatus, is_deleted,
 };
 
 /// The table controller's longest polling interval. Node leases expire without a notification, and some table changes wait for a
@@ -37,9 +38,9 @@ pub struct ControllerConfig {
 /// Decides about tables, and where the replicas of their partitions are.
 pub struct TableController {
     config: ControllerConfig,
-    tables: CatalogTableCache<TableRecord>,
-    partitions: CatalogTableCache<PartitionRecord>,
-    homes: CatalogTableCache<NodeDataFolder>,
+    tables: DecodedTableCache<TableRecord>,
+    partitions: DecodedTableCache<PartitionRecord>,
+    homes: DecodedTableCache<NodeDataFolderRecord>,
     /// The nodes' liveness at the controller's last poll, if that found no work. Polls are then skipped until something changes.
     /// None after a poll that made a change.
     settled: Option<ObservedNodes>,
@@ -51,9 +52,9 @@ impl TableController {
     pub fn new(config: ControllerConfig) -> TableController {
         TableController {
             config,
-            tables: CatalogTableCache::default(),
-            partitions: CatalogTableCache::default(),
-            homes: CatalogTableCache::default(),
+            tables: DecodedTableCache::default(),
+            partitions: DecodedTableCache::default(),
+            homes: DecodedTableCache::default(),
             settled: None,
         }
     }
@@ -94,9 +95,9 @@ impl TableController {
         view: &View,
         tables: impl Iterator<Item = &'t StoredRecord<TableRecord>>,
         placement: &ReplicaPlacer,
-        plans: &mut Vec<PlannedChange>,
+        plans: &mut Vec<PlannedCatalogChange>,
     ) -> Result<(), CatalogError> {
-        let counter = view.read::<IdCounter>(IdCounter::ID)?;
+        let counter = view.read::<TableNumberCounters>(TableNumberCounters::ID)?;
         let mut numbered = false;
         for table in tables {
             let named = self.partitions.indexed(&table.id);
@@ -109,7 +110,7 @@ impl TableController {
                 continue;
             }
             numbered |= decision.places();
-            plans.push(PlannedChange {
+            plans.push(PlannedCatalogChange {
                 txn: decision.txn(table, counter.as_ref()),
                 what: format!("{}: the table's next step", table.id),
             });
@@ -118,7 +119,7 @@ impl TableController {
     }
 
     /// Plans the removal of streams that are past retention, and of the oldest deleted tables' streams beyond the limit.
-    fn plan_streams(&self) -> Vec<PlannedChange> {
+    fn plan_streams(&self) -> Vec<PlannedCatalogChange> {
         let before = UnixMillis(
             UnixMillis::now()
                 .0
@@ -138,7 +139,7 @@ impl TableController {
             } else {
                 before
             };
-            taps.forget_streams(before).then(|| PlannedChange {
+            taps.forget_streams(before).then(|| PlannedCatalogChange {
                 txn: Txn::new().replace(
                     table,
                     &TableRecord {
@@ -157,13 +158,13 @@ impl TableController {
         &self,
         nodes: &ObservedNodes,
         placement: &mut ReplicaPlacer,
-        plans: &mut Vec<PlannedChange>,
+        plans: &mut Vec<PlannedCatalogChange>,
     ) {
         let partitions = || self.partitions.iter();
         let mut under_way = partitions().filter(|p| p.record.moving.is_some()).count();
         for stored in partitions() {
             if let Some(record) = rehomed(&stored.record, nodes) {
-                plans.push(PlannedChange {
+                plans.push(PlannedCatalogChange {
                     txn: Txn::new().replace(stored, &record),
                     what: format!("partition {}: a lost node is back", stored.id),
                 });
@@ -182,7 +183,7 @@ impl TableController {
             };
             let mut record = stored.record.clone();
             record.moving = moving;
-            plans.push(PlannedChange {
+            plans.push(PlannedCatalogChange {
                 txn: Txn::new().replace(stored, &record),
                 what: format!("partition {}: {what}", stored.id),
             });
@@ -195,7 +196,7 @@ impl Controller for TableController {
         &mut self,
         view: &View,
         roster: NodeRoster,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         // Clear the note that the last poll found no work. If anything below fails, the next poll then makes a full pass.
         let settled = self.settled.take();
         let records_changed = self.refresh(view)?;
@@ -220,7 +221,7 @@ impl Controller for TableController {
         view: &View,
         roster: NodeRoster,
         changed: &ChangedKeys,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         self.settled = None;
         self.refresh(view)?;
         let of_partitions = self

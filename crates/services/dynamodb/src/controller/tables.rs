@@ -18,8 +18,9 @@ use quorate_control::{StoredRecord, Txn};
 
 use crate::controller::placement::{ReplicaPlacer, partition_count};
 use crate::model::{
-    GlobalIndex, HashRange, IdCounter, IndexNumber, IndexStatus, PartitionRecord, PartitionState,
-    TableRecord, TableStatus, Throughput, TtlStatus, deleted_id, is_deleted,
+    GlobalSecondaryIndexSpec, HashRange, IndexNumber, IndexStatus, PartitionRecord, PartitionState,
+    TableNumberCounters, TableRecord, TableStatus, ThroughputSettings, TtlStatus, deleted_id,
+    is_deleted,
 };
 
 /// How long enabling or disabling TTL takes. AWS says up to an hour. Here it need only outlast the cached table settings of the
@@ -28,7 +29,7 @@ const TTL_SWITCH_MS: u64 = 1_000;
 
 /// One change that the DynamoDB table controller makes to the catalog.
 #[derive(Debug, Clone, PartialEq)]
-pub enum TableChange {
+pub enum TableCatalogChange {
     /// Replaces the table's catalog record with the given record.
     Replace(Box<TableRecord>),
     /// The table is deleted, but this table record and these partitions stay, so that its streams remain readable.
@@ -43,12 +44,12 @@ pub enum TableChange {
 
 /// The catalog changes that the controller has decided on for one DynamoDB table. They are committed atomically.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct TableDecision {
+pub struct PlannedTableChanges {
     /// The catalog changes for the table; empty when there is nothing to do.
-    pub changes: Vec<TableChange>,
+    pub changes: Vec<TableCatalogChange>,
 }
 
-impl TableDecision {
+impl PlannedTableChanges {
     /// Whether the decision changes nothing in the catalog.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -59,7 +60,7 @@ impl TableDecision {
     #[must_use]
     pub fn places(&self) -> bool {
         let mut changes = self.changes.iter();
-        changes.any(|change| matches!(change, TableChange::Place(_)))
+        changes.any(|change| matches!(change, TableCatalogChange::Place(_)))
     }
 
     /// Builds the catalog transaction for the decided changes. It commits only if the table, its partitions and the id counter are
@@ -67,7 +68,7 @@ impl TableDecision {
     pub fn txn(
         &self,
         table: &StoredRecord<TableRecord>,
-        counter: Option<&StoredRecord<IdCounter>>,
+        counter: Option<&StoredRecord<TableNumberCounters>>,
     ) -> Txn {
         let mut txn = Txn::new();
         let mut numbers = counter.map(|c| c.record.clone()).unwrap_or_default();
@@ -75,15 +76,15 @@ impl TableDecision {
         let mut held = false;
         for change in &self.changes {
             txn = match change {
-                TableChange::Replace(record) => {
+                TableCatalogChange::Replace(record) => {
                     held = true;
                     txn.replace(table, record)
                 }
-                TableChange::Remove => {
+                TableCatalogChange::Remove => {
                     held = true;
                     txn.remove(table)
                 }
-                TableChange::KeepStreams(record, partitions) => {
+                TableCatalogChange::KeepStreams(record, partitions) => {
                     held = true;
                     let id = deleted_id(&table.id, record.number);
                     let txn = txn.remove(table).insert(&id, record.as_ref());
@@ -93,10 +94,10 @@ impl TableDecision {
                         txn.replace(partition, &moved)
                     })
                 }
-                TableChange::Place(partition) => {
+                TableCatalogChange::Place(partition) => {
                     txn.insert(&numbers.next_partition().record_id(), partition)
                 }
-                TableChange::RemovePartition(partition) => txn.remove(partition),
+                TableCatalogChange::RemovePartition(partition) => txn.remove(partition),
             };
         }
         if !held {
@@ -105,7 +106,7 @@ impl TableDecision {
         match counter {
             _ if numbers == before => txn,
             Some(read) => txn.replace(read, &numbers),
-            None => txn.insert(IdCounter::ID, &numbers),
+            None => txn.insert(TableNumberCounters::ID, &numbers),
         }
     }
 }
@@ -118,7 +119,7 @@ pub fn decide_table(
     partitions: &[StoredRecord<PartitionRecord>],
     placement: &ReplicaPlacer,
     now: UnixMillis,
-) -> TableDecision {
+) -> PlannedTableChanges {
     let mut step = TablePlanner {
         table,
         partitions,
@@ -133,9 +134,9 @@ pub fn decide_table(
     }
     if step.record != table.record {
         let record = Box::new(step.record);
-        step.changes.push(TableChange::Replace(record));
+        step.changes.push(TableCatalogChange::Replace(record));
     }
-    TableDecision {
+    PlannedTableChanges {
         changes: step.changes,
     }
 }
@@ -145,7 +146,7 @@ struct TablePlanner<'a> {
     table: &'a StoredRecord<TableRecord>,
     partitions: &'a [StoredRecord<PartitionRecord>],
     placement: ReplicaPlacer,
-    changes: Vec<TableChange>,
+    changes: Vec<TableCatalogChange>,
     record: TableRecord,
 }
 
@@ -167,10 +168,11 @@ impl TablePlanner<'_> {
             return;
         }
         if self.partitions.is_empty() {
-            self.changes.push(TableChange::Remove);
+            self.changes.push(TableCatalogChange::Remove);
         }
         let all = self.partitions.iter().cloned();
-        self.changes.extend(all.map(TableChange::RemovePartition));
+        self.changes
+            .extend(all.map(TableCatalogChange::RemovePartition));
     }
 
     /// Keeps a deleted table's partitions until its streams expire, so that lagging stream readers still get the last changes.
@@ -179,9 +181,13 @@ impl TablePlanner<'_> {
         let (own, of_indexes): (Vec<_>, Vec<_>) =
             all.partition(|p| p.record.index == IndexNumber::TABLE);
         let record = Box::new(self.record.for_streams(now));
-        self.changes.push(TableChange::KeepStreams(record, own));
         self.changes
-            .extend(of_indexes.into_iter().map(TableChange::RemovePartition));
+            .push(TableCatalogChange::KeepStreams(record, own));
+        self.changes.extend(
+            of_indexes
+                .into_iter()
+                .map(TableCatalogChange::RemovePartition),
+        );
     }
 
     fn create(&mut self) {
@@ -217,7 +223,7 @@ impl TablePlanner<'_> {
             }
         }
         if !gone.is_empty() {
-            let stays = |index: &GlobalIndex| !gone.contains(&index.number);
+            let stays = |index: &GlobalSecondaryIndexSpec| !gone.contains(&index.number);
             self.record.global_indexes.retain(stays);
             self.record.prune_attributes();
         }
@@ -228,7 +234,7 @@ impl TablePlanner<'_> {
     }
 
     /// Advances the creation of a GSI. Returns whether the table must stay `UPDATING`, which it need not during the backfill.
-    fn fill(&mut self, at: usize, index: &GlobalIndex) -> bool {
+    fn fill(&mut self, at: usize, index: &GlobalSecondaryIndexSpec) -> bool {
         if !self.serves_or_place(index.number, &index.throughput) {
             return true;
         }
@@ -246,11 +252,11 @@ impl TablePlanner<'_> {
     }
 
     /// Removes the partitions of an index. Whether there were any.
-    fn remove_index(&mut self, index: &GlobalIndex) -> bool {
+    fn remove_index(&mut self, index: &GlobalSecondaryIndexSpec) -> bool {
         let partitions = of_index(self.partitions, index.number).cloned();
         let before = self.changes.len();
         self.changes
-            .extend(partitions.map(TableChange::RemovePartition));
+            .extend(partitions.map(TableCatalogChange::RemovePartition));
         self.changes.len() > before
     }
 
@@ -259,7 +265,7 @@ impl TablePlanner<'_> {
     }
 
     /// Whether all partitions of the table or index are serving. If it has no partitions yet, this places new ones on nodes.
-    fn serves_or_place(&mut self, index: IndexNumber, throughput: &Throughput) -> bool {
+    fn serves_or_place(&mut self, index: IndexNumber, throughput: &ThroughputSettings) -> bool {
         if self.has_partitions(index) {
             let mut all = of_index(self.partitions, index);
             return all.all(|p| p.record.state != PartitionState::Creating);
@@ -268,24 +274,25 @@ impl TablePlanner<'_> {
             let Some((replicas, preferred)) = self.placement.take() else {
                 break;
             };
-            self.changes.push(TableChange::Place(PartitionRecord {
-                table_name: self.table.id.clone(),
-                table: self.table.record.number,
-                index,
-                range,
-                homes: self.placement.homes_of(&replicas),
-                founders: Vec::new(),
-                joined: BTreeSet::new(),
-                moving: None,
-                replicas,
-                preferred,
-                state: PartitionState::Creating,
-                split_off: None,
-                successors: Vec::new(),
-                stored_under: None,
-                began_with: None,
-                backfilled: BTreeSet::new(),
-            }));
+            self.changes
+                .push(TableCatalogChange::Place(PartitionRecord {
+                    table_name: self.table.id.clone(),
+                    table: self.table.record.number,
+                    index,
+                    range,
+                    homes: self.placement.homes_of(&replicas),
+                    founders: Vec::new(),
+                    joined: BTreeSet::new(),
+                    moving: None,
+                    replicas,
+                    preferred,
+                    state: PartitionState::Creating,
+                    split_off: None,
+                    successors: Vec::new(),
+                    stored_under: None,
+                    began_with: None,
+                    backfilled: BTreeSet::new(),
+                }));
         }
         false
     }

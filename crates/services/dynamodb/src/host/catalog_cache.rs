@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
-use quorate_consensus::Voter;
-use quorate_control::{Catalog, CatalogError, CatalogTableCache, NodeRecord, StoredRecord};
+use quorate_consensus::VoterContact;
+use quorate_control::{Catalog, CatalogError, DecodedTableCache, NodeRecord, StoredRecord};
 
-use crate::model::{NodeDataFolder, PartitionNumber, PartitionRecord, TableRecord};
+use crate::model::{NodeDataFolderRecord, PartitionNumber, PartitionRecord, TableRecord};
 
 /// The newest format of items that this version reads.
 pub(crate) const ITEMS_FORMAT: u32 = 4;
@@ -22,10 +22,10 @@ pub(crate) enum ReconcileScope {
 /// A node's cached copy of the catalog records that it reconciles against.
 #[derive(Default)]
 pub(crate) struct CatalogCache {
-    pub(crate) tables: CatalogTableCache<TableRecord>,
-    pub(crate) partitions: CatalogTableCache<PartitionRecord>,
-    nodes: CatalogTableCache<NodeRecord>,
-    homes: CatalogTableCache<NodeDataFolder>,
+    pub(crate) tables: DecodedTableCache<TableRecord>,
+    pub(crate) partitions: DecodedTableCache<PartitionRecord>,
+    nodes: DecodedTableCache<NodeRecord>,
+    homes: DecodedTableCache<NodeDataFolderRecord>,
     /// Whether the last reconcile pass left work undone.
     pub(crate) incomplete: bool,
     /// Whether records have changed since the last pass over all partitions.
@@ -110,12 +110,12 @@ impl CatalogCache {
     }
 
     /// The Raft voter identities of these nodes. Nodes that have never registered are left out.
-    pub(crate) fn voters(&self, nodes: &[NodeId]) -> Vec<Voter> {
+    pub(crate) fn voters(&self, nodes: &[NodeId]) -> Vec<VoterContact> {
         nodes
             .iter()
             .filter_map(|node| {
                 let stored = self.nodes.get(node.as_str())?;
-                Some(Voter {
+                Some(VoterContact {
                     node: node.clone(),
                     address: stored.record.address,
                 })

@@ -13,20 +13,20 @@ use quorate_dynamo_store::{
 use crate::host::proposals::ProposalOutcome;
 use crate::host::replica::PartitionReplica;
 use crate::messages::{
-    ChangeLogOp, LoadWriteOutcome, PartitionResponse, ReadConsistency, ReplicaRefusal, ShardPage,
-    ShardReadRequest, ShardStartPosition, WriteRejection,
+    ChangeLogRequest, PartitionResponse, ReadConsistency, ReplicaRequestError, ShardPage,
+    ShardReadRequest, ShardStartPosition, TableFillWriteOutcome, WriteRejection,
 };
 use crate::model::TableChangeConsumers;
 
 impl PartitionReplica {
     pub(super) async fn answer_changes(
         self: &Arc<Self>,
-        op: ChangeLogOp,
-    ) -> Result<PartitionResponse, ReplicaRefusal> {
+        op: ChangeLogRequest,
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         // Yield first: reading a page is slow, and must not delay other requests on the same connection.
         tokio::task::yield_now().await;
         match op {
-            ChangeLogOp::Extent {
+            ChangeLogRequest::Extent {
                 position,
                 taps,
                 seal_ms,
@@ -40,26 +40,26 @@ impl PartitionReplica {
                 let is_here = extent.range.contains(position);
                 is_here
                     .then(|| PartitionResponse::Extent(Box::new(extent)))
-                    .ok_or(ReplicaRefusal::Elsewhere)
+                    .ok_or(ReplicaRequestError::Elsewhere)
             }
-            ChangeLogOp::Shard(request) => self
+            ChangeLogRequest::Shard(request) => self
                 .read(ReadConsistency::Strong, |p| read_shard(p, &request))
                 .await
                 .map(PartitionResponse::Shard),
-            ChangeLogOp::Page(range) => {
+            ChangeLogRequest::Page(range) => {
                 let read = |p: &Partition| Ok(p.changes(range.clone(), usize::MAX)?);
                 self.read(ReadConsistency::Strong, read)
                     .await
                     .map(PartitionResponse::Changes)
             }
-            ChangeLogOp::Release(tap, before) => {
+            ChangeLogRequest::Release(tap, before) => {
                 self.carry_out(&PartitionEffect::Release {
                     taps: vec![(tap, before)],
                 })
                 .await?;
                 Ok(PartitionResponse::Done)
             }
-            ChangeLogOp::Copy(row) => {
+            ChangeLogRequest::Copy(row) => {
                 let (items, next) = self
                     .read(ReadConsistency::Strong, |p| p.copy_from(&row))
                     .await?;
@@ -74,18 +74,21 @@ impl PartitionReplica {
         &self,
         taps: ChangeConsumers,
         clock_ms: u64,
-    ) -> Result<(), ReplicaRefusal> {
+    ) -> Result<(), ReplicaRequestError> {
         let clock_ms = clock_ms.max(UnixMillis::now().0);
         self.carry_out(&PartitionEffect::SetTaps { taps, clock_ms })
             .await
     }
 
-    pub(super) async fn carry_out(&self, effect: &PartitionEffect) -> Result<(), ReplicaRefusal> {
+    pub(super) async fn carry_out(
+        &self,
+        effect: &PartitionEffect,
+    ) -> Result<(), ReplicaRequestError> {
         match self.command(effect).await? {
             ProposalOutcome::Done => Ok(()),
-            ProposalOutcome::Again | ProposalOutcome::Refused => Err(ReplicaRefusal::Unavailable(
-                String::from("leadership changed meanwhile"),
-            )),
+            ProposalOutcome::Again | ProposalOutcome::Refused => Err(
+                ReplicaRequestError::Unavailable(String::from("leadership changed meanwhile")),
+            ),
         }
     }
 
@@ -93,14 +96,14 @@ impl PartitionReplica {
     pub(super) async fn load(
         self: &Arc<Self>,
         writes: &[WriteOp],
-    ) -> Result<PartitionResponse, ReplicaRefusal> {
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         self.leader_term().await?;
         let written = join_all(writes.iter().map(|write| self.write(write, false))).await;
         let loaded = written.into_iter().map(|written| match written {
-            Ok(PartitionResponse::Wrote(_)) => LoadWriteOutcome::Done,
+            Ok(PartitionResponse::Wrote(_)) => TableFillWriteOutcome::Done,
             Ok(PartitionResponse::NotWritten(WriteRejection::Validation(why)))
-            | Err(ReplicaRefusal::Invalid(why)) => LoadWriteOutcome::Invalid(why),
-            other => LoadWriteOutcome::Again(format!("{other:?}")),
+            | Err(ReplicaRequestError::Invalid(why)) => TableFillWriteOutcome::Invalid(why),
+            other => TableFillWriteOutcome::Again(format!("{other:?}")),
         });
         Ok(PartitionResponse::Loaded(loaded.collect()))
     }

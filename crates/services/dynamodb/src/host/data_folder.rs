@@ -14,7 +14,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use quorate_cipher::Cipher;
-use quorate_consensus::{GroupError, Voter};
+use quorate_consensus::{GroupError, VoterContact};
 
 use crate::model::DataFolderId;
 
@@ -68,7 +68,11 @@ pub fn missing_half(folder: &Path) -> Option<PathBuf> {
 ///
 /// # Errors
 /// When the log cannot be read or written, or the node runs.
-pub fn force_sole_voter(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(), GroupError> {
+pub fn force_sole_voter(
+    folder: &Path,
+    cipher: &Cipher,
+    own: &VoterContact,
+) -> Result<(), GroupError> {
     quorate_consensus::force_single_voter(&log_folder(folder), cipher, own)
 }
 

@@ -9,44 +9,47 @@ use tokio::sync::Notify;
 use quorate_base::UnixMillis;
 use quorate_control::StoredRecord;
 use quorate_dynamo_global::{
-    self as protocol, KeyLatch, LeaderReplica, ReplicationError, ReplicationRequest, Reply,
-    SendProgress, StrongWriteOutcome,
+    self as protocol, KeyLatch, PartitionLeaderHandle, PeerRegionReply, ReplicationError,
+    ReplicationRequest, SendProgressByPeer, StrongWriteOutcome,
 };
 use quorate_dynamo_store::{
-    GlobalTableEffect, HashRange, ItemKey, Partition, PartitionEffect, RegionalReplicaId,
-    ReplicationPlan, WriteOp,
+    GlobalReplicationConfig, GlobalTableEffect, HashRange, HashedItemKey, Partition,
+    PartitionEffect, RegionalReplicaId, WriteOp,
 };
 
-use crate::global::GlobalTableContext;
+use crate::global_tables::GlobalTableContext;
 use crate::host::proposals::ProposalOutcome;
 use crate::host::replica::{PartitionReplica, unread};
 use crate::host::writes::wrote;
 use crate::messages::{
-    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRefusal, WriteRejection,
+    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRequestError, WriteRejection,
 };
 use crate::model::{PartitionRecord, TableRecord, TableStatus};
 
 /// A replica's in-memory state for its global table.
 #[derive(Default)]
-pub(crate) struct GlobalLeaderState {
+pub(crate) struct GlobalReplicationProgress {
     /// The name of the replica's table.
     table: OnceLock<String>,
     /// Whether a task is updating the partition's global table configuration. `sends` says whether one is replicating to other
     /// regions.
     plans: AtomicBool,
     sends: AtomicBool,
-    pub(super) progress: SendProgress,
+    pub(super) progress: SendProgressByPeer,
 }
 
 #[derive(Clone)]
-pub(super) struct GlobalPartitionLeader {
+pub(super) struct GlobalReplicationLeader {
     pub(super) replica: Arc<PartitionReplica>,
     pub(super) region: Arc<GlobalTableContext>,
 }
 
 impl PartitionReplica {
-    /// Whether a request involves other regions of a global table, so that `GlobalPartitionLeader::answer` must handle it.
-    pub(super) async fn is_cross_region(&self, op: &PartitionOp) -> Result<bool, ReplicaRefusal> {
+    /// Whether a request involves other regions of a global table, so that `GlobalReplicationLeader::answer` must handle it.
+    pub(super) async fn is_cross_region(
+        &self,
+        op: &PartitionOp,
+    ) -> Result<bool, ReplicaRequestError> {
         match op {
             PartitionOp::Peer(..) | PartitionOp::Standing(..) => Ok(true),
             // This check may race with the table's switch to multi-region strong consistency. A write that loses the race is
@@ -65,9 +68,12 @@ impl PartitionReplica {
     }
 }
 
-impl GlobalPartitionLeader {
+impl GlobalReplicationLeader {
     /// Handles a request to a global table's partition that involves other regions, such as their replication messages.
-    pub(super) async fn answer(self, op: PartitionOp) -> Result<PartitionResponse, ReplicaRefusal> {
+    pub(super) async fn answer(
+        self,
+        op: PartitionOp,
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         self.replica.leader_term().await?;
         let read = match op {
             PartitionOp::Peer(from, ask) => {
@@ -103,7 +109,11 @@ impl GlobalPartitionLeader {
         self.replica.answer(op).await
     }
 
-    async fn write(&self, op: &WriteOp, images: bool) -> Result<PartitionResponse, ReplicaRefusal> {
+    async fn write(
+        &self,
+        op: &WriteOp,
+        images: bool,
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         let key = self.replica.key(op)?;
         Ok(match protocol::write(self, &key, op).await? {
             StrongWriteOutcome::Done(answer) => {
@@ -129,7 +139,7 @@ impl GlobalPartitionLeader {
             // A deleted replica has left its global table. Keep the partition's last replication configuration, so that it stays
             // closed to writes.
             None if table.record.status == TableStatus::Deleting => return,
-            None => ReplicationPlan::default(),
+            None => GlobalReplicationConfig::default(),
         };
         let sharing = self.partition().sharing();
         let revision = table.revision.0;
@@ -147,7 +157,7 @@ impl GlobalPartitionLeader {
 
     fn start(
         self,
-        flag: fn(&GlobalLeaderState) -> &AtomicBool,
+        flag: fn(&GlobalReplicationProgress) -> &AtomicBool,
         wakeup: &Arc<Notify>,
         work: impl Future<Output = Result<(), ReplicationError>> + Send + 'static,
     ) {
@@ -184,7 +194,7 @@ impl GlobalPartitionLeader {
     }
 }
 
-impl LeaderReplica for GlobalPartitionLeader {
+impl PartitionLeaderHandle for GlobalReplicationLeader {
     fn partition(&self) -> &Partition {
         &self.replica.partition
     }
@@ -215,7 +225,7 @@ impl LeaderReplica for GlobalPartitionLeader {
         Ok(self.replica.confirmed(|| ()).await?)
     }
 
-    async fn hold(&self, keys: &[ItemKey]) -> Result<KeyLatch, ReplicationError> {
+    async fn hold(&self, keys: &[HashedItemKey]) -> Result<KeyLatch, ReplicationError> {
         let term = self.replica.leader_term().await?;
         let latch = self.replica.latch(keys).await?;
         self.replica.drain(keys).await?;
@@ -245,30 +255,32 @@ impl LeaderReplica for GlobalPartitionLeader {
         &self,
         to: RegionalReplicaId,
         ask: &ReplicationRequest,
-    ) -> Result<Reply, ReplicationError> {
+    ) -> Result<PeerRegionReply, ReplicationError> {
         self.region.ask(self.table()?, to, ask).await
     }
 }
 
-impl From<ReplicationError> for ReplicaRefusal {
-    fn from(trouble: ReplicationError) -> ReplicaRefusal {
+impl From<ReplicationError> for ReplicaRequestError {
+    fn from(trouble: ReplicationError) -> ReplicaRequestError {
         match trouble {
-            ReplicationError::Elsewhere => ReplicaRefusal::Elsewhere,
-            ReplicationError::Unavailable(why) => ReplicaRefusal::Unavailable(why),
-            ReplicationError::Unknown(why) => ReplicaRefusal::Unknown(why),
+            ReplicationError::Elsewhere => ReplicaRequestError::Elsewhere,
+            ReplicationError::Unavailable(why) => ReplicaRequestError::Unavailable(why),
+            ReplicationError::Unknown(why) => ReplicaRequestError::Unknown(why),
         }
     }
 }
 
-impl From<ReplicaRefusal> for ReplicationError {
-    fn from(refusal: ReplicaRefusal) -> ReplicationError {
+impl From<ReplicaRequestError> for ReplicationError {
+    fn from(refusal: ReplicaRequestError) -> ReplicationError {
         match refusal {
-            ReplicaRefusal::NotLeader(_) => ReplicationError::unavailable("another replica leads"),
-            ReplicaRefusal::Elsewhere => ReplicationError::Elsewhere,
-            ReplicaRefusal::Invalid(why) | ReplicaRefusal::Unavailable(why) => {
+            ReplicaRequestError::NotLeader(_) => {
+                ReplicationError::unavailable("another replica leads")
+            }
+            ReplicaRequestError::Elsewhere => ReplicationError::Elsewhere,
+            ReplicaRequestError::Invalid(why) | ReplicaRequestError::Unavailable(why) => {
                 ReplicationError::Unavailable(why)
             }
-            ReplicaRefusal::Unknown(why) => ReplicationError::Unknown(why),
+            ReplicaRequestError::Unknown(why) => ReplicationError::Unknown(why),
         }
     }
 }

@@ -15,9 +15,9 @@ use quorate_dynamo_store::{GsiOutboxEntry, PartitionEffect};
 use crate::host::leader_tasks::{LeaderTaskContext, LeaderTaskError};
 use crate::host::proposals::ProposalOutcome;
 use crate::host::replica::PartitionReplica;
-use crate::messages::{PartitionOp, ReplicaRefusal};
+use crate::messages::{PartitionOp, ReplicaRequestError};
 use crate::model::{IndexNumber, IndexStatus, PartitionNumber, PartitionRecord, TableRecord};
-use crate::routing::{PartitionAddress, PartitionClient, RouteError, TableRoute};
+use crate::routing::{PartitionAddress, PartitionCallError, PartitionClient, TableRoute};
 
 /// The most queued GSI updates that are read and sent at a time.
 const ENTRIES_MAX: usize = 500;
@@ -67,7 +67,7 @@ pub(crate) async fn drain(
     let due = replica.partition.outbox_last();
     let mut sent = 0;
     let mut trimmed = 0;
-    let mut trimming: Option<JoinHandle<Result<ProposalOutcome, ReplicaRefusal>>> = None;
+    let mut trimming: Option<JoinHandle<Result<ProposalOutcome, ReplicaRequestError>>> = None;
     loop {
         if trimming.is_none() && trimmed >= due && began.elapsed() > TURN {
             return Ok(true);
@@ -96,7 +96,7 @@ pub(crate) async fn drain(
             None => return Ok(true),
             Some(trim) if last.is_none() || trim.is_finished() => tokio::select! {
                 trimmed = trim => {
-                    trimmed.map_err(|e| ReplicaRefusal::Unavailable(e.to_string()))??;
+                    trimmed.map_err(|e| ReplicaRequestError::Unavailable(e.to_string()))??;
                     trimming = None;
                 }
                 () = replica.group.applied_beyond(applied) => {}
@@ -131,8 +131,8 @@ fn route_of(
 ) -> Result<Arc<TableRoute>, LeaderTaskError> {
     let view = reach.catalog.view();
     let record = view.read::<PartitionRecord>(&partition.record_id())?;
-    let name = record.ok_or(RouteError::Gone)?.record.table_name;
-    Ok(reach.calls.table(&name)?.ok_or(RouteError::Gone)?)
+    let name = record.ok_or(PartitionCallError::Gone)?.record.table_name;
+    Ok(reach.calls.table(&name)?.ok_or(PartitionCallError::Gone)?)
 }
 
 /// Reads the next batch of GSI updates from the outbox.
@@ -169,7 +169,7 @@ async fn send_all(
     let mut result = Ok(());
     // Wait for all sends, even after one has failed.
     while let Some(sent) = under_way.join_next().await {
-        let sent = sent.map_err(|e| ReplicaRefusal::Unavailable(e.to_string()).into());
+        let sent = sent.map_err(|e| ReplicaRequestError::Unavailable(e.to_string()).into());
         result = result.and(sent.and_then(|sent| sent));
     }
     result
@@ -185,7 +185,7 @@ fn by_partition(
         let index = IndexNumber(entry.index);
         if index > route.table.record.last_index {
             let why = String::from("this node has not heard of the index yet");
-            return Err(ReplicaRefusal::Unavailable(why).into());
+            return Err(ReplicaRequestError::Unavailable(why).into());
         }
         let wanted = route
             .table
@@ -197,7 +197,7 @@ fn by_partition(
             continue;
         }
         let to = route.at(index, entry.position()).ok_or_else(|| {
-            ReplicaRefusal::Unavailable(String::from("the index has no partition there yet"))
+            ReplicaRequestError::Unavailable(String::from("the index has no partition there yet"))
         })?;
         match batches.iter_mut().find(|(number, _)| *number == to.number) {
             Some((_, batch)) => batch.push(entry),

@@ -16,22 +16,22 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Catalog, CatalogError, StoredRecord};
 use quorate_dynamo_store::{ApplyOutcome, PartitionEffect, WriteOp};
 
-use crate::global::GlobalTableContext;
+use crate::global_tables::GlobalTableContext;
 use crate::host::catalog_cache::{CatalogCache, ReconcileScope};
-use crate::host::global_leader::GlobalPartitionLeader;
+use crate::host::global_leader::GlobalReplicationLeader;
 use crate::host::load_tracking::HotPartitionLimits;
-use crate::host::replica::{IndexSpecCheck, PartitionReplica};
+use crate::host::replica::{CachedIndexSpecCheck, PartitionReplica};
 use crate::host::replicas::RunningReplicas;
 use crate::host::splits::SplitReason;
-use crate::host::state_machine::CommandOutcome;
+use crate::host::state_machine::RaftCommandOutcome;
 use crate::host::{change_capture, index_feed, replica_moves, splits, transactions};
-use crate::messages::{PartitionResponse, ReplicaRefusal};
+use crate::messages::{PartitionResponse, ReplicaRequestError};
 use crate::model::partition_spec::{fed_indexes, ttl_attribute};
 use crate::model::{
-    GlobalIndex, IndexBackfillMethod, IndexNumber, PartitionNumber, PartitionRecord,
+    GlobalSecondaryIndexSpec, IndexBackfillMethod, IndexNumber, PartitionNumber, PartitionRecord,
     PartitionState, TableChangeConsumers, TableRecord,
 };
-use crate::routing::{PartitionClient, RouteError};
+use crate::routing::{PartitionCallError, PartitionClient};
 
 /// The interval between TTL sweeps of one partition.
 const EXPIRY_EVERY: Duration = Duration::from_secs(5);
@@ -50,10 +50,10 @@ const BACKFILL_OUTBOX_MAX: u64 = 2_000;
 pub(crate) enum LeaderTaskError {
     /// The partition refused the background task's command: another replica leads it, or it has no quorum.
     #[error("{0:?}")]
-    Refused(ReplicaRefusal),
+    Refused(ReplicaRequestError),
     /// Another partition did not answer.
     #[error(transparent)]
-    Route(#[from] RouteError),
+    Route(#[from] PartitionCallError),
     /// The background task could not read or update the catalog.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
@@ -62,8 +62,8 @@ pub(crate) enum LeaderTaskError {
     Store(#[from] quorate_dynamo_store::StoreError),
 }
 
-impl From<ReplicaRefusal> for LeaderTaskError {
-    fn from(refusal: ReplicaRefusal) -> LeaderTaskError {
+impl From<ReplicaRequestError> for LeaderTaskError {
+    fn from(refusal: ReplicaRequestError) -> LeaderTaskError {
         LeaderTaskError::Refused(refusal)
     }
 }
@@ -148,7 +148,7 @@ impl LeaderTasks {
             if record.index == IndexNumber::TABLE {
                 let replica = replica.clone();
                 let region = self.reach.region.clone();
-                GlobalPartitionLeader { replica, region }.poll(table, &self.wakeup);
+                GlobalReplicationLeader { replica, region }.poll(table, &self.wakeup);
             }
             if replica.busy.load(Ordering::Acquire) {
                 continue;
@@ -278,7 +278,7 @@ fn differs_from_record(
     // A new leader may not have applied all earlier Raft commands, so its comparison of the partition's indexes with the table's is
     // repeated later.
     let until = (!replica.is_ready(term)).then(|| (Instant::now() + DESCRIBED_FOR).into());
-    *described = (!differs).then_some(IndexSpecCheck {
+    *described = (!differs).then_some(CachedIndexSpecCheck {
         term,
         revision: table.revision,
         until,
@@ -311,7 +311,8 @@ impl DueLeaderTasks {
     ) -> Option<DueLeaderTasks> {
         let stats = replica.partition.stats();
         let base = record.index == IndexNumber::TABLE;
-        let lacks = |index: &GlobalIndex| base && !record.backfilled.contains(&index.number);
+        let lacks =
+            |index: &GlobalSecondaryIndexSpec| base && !record.backfilled.contains(&index.number);
         // A GSI backfill finishes only when the queue of GSI updates has drained. The queue cannot drain while it retains updates
         // for a GSI that is being bulk-loaded.
         let is_kept = table.awaiting_seeds().next().is_some();
@@ -406,10 +407,10 @@ async fn backfill(
         };
         let term = replica.leader_term().await?;
         next = match replica.outcome(term, effect.encode()).await? {
-            CommandOutcome::Applied(Some(ApplyOutcome::Next(row))) => row.map(Some),
+            RaftCommandOutcome::Applied(Some(ApplyOutcome::Next(row))) => row.map(Some),
             other => {
                 let why = format!("the backfill was answered with {other:?}");
-                return Err(ReplicaRefusal::Unavailable(why).into());
+                return Err(ReplicaRequestError::Unavailable(why).into());
             }
         };
         let is_long = replica.partition.outbox_len() > BACKFILL_OUTBOX_MAX;

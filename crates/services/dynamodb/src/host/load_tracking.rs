@@ -50,7 +50,7 @@ impl HotPartitionLimits {
 
 /// Read and write capacity units per second.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct CapacityRates {
+pub(crate) struct ReplicaLoadRates {
     pub(crate) reads: u64,
     pub(crate) writes: u64,
 }
@@ -71,7 +71,7 @@ struct LoadWindows {
     began: Instant,
     half_reads: u64,
     writes: u64,
-    rates: CapacityRates,
+    rates: ReplicaLoadRates,
     hot: u32,
 }
 
@@ -87,7 +87,7 @@ impl ReplicaLoadTracker {
                 began: now,
                 half_reads: 0,
                 writes: 0,
-                rates: CapacityRates::default(),
+                rates: ReplicaLoadRates::default(),
                 hot: 0,
             }),
         }
@@ -146,7 +146,7 @@ impl ReplicaLoadTracker {
             0
         };
         // Exponential decay: the previous rate counts half, so a load that ends is forgotten in a few seconds.
-        windows.rates = CapacityRates {
+        windows.rates = ReplicaLoadRates {
             reads: (windows.rates.reads + reads_now) / 2,
             writes: (windows.rates.writes + writes_now) / 2,
         };
@@ -154,7 +154,7 @@ impl ReplicaLoadTracker {
     }
 
     /// The replica's read and write capacity units per second, over the last few seconds.
-    pub(crate) fn rates(&self) -> CapacityRates {
+    pub(crate) fn rates(&self) -> ReplicaLoadRates {
         self.windows.lock().expect("no holder panics").rates
     }
 
@@ -257,7 +257,7 @@ mod tests {
         for _ in 0..8 {
             second(0);
         }
-        assert_eq!(heat.rates(), CapacityRates::default());
+        assert_eq!(heat.rates(), ReplicaLoadRates::default());
     }
 
     #[test]

@@ -25,7 +25,7 @@ mod replica_removal;
 mod replica_start;
 mod replicas;
 #[doc(hidden)]
-pub mod simulated;
+pub mod simulation_replica;
 mod space_reclaim;
 mod split_leader;
 mod splits;
@@ -35,5 +35,5 @@ mod writes;
 
 pub use data_folder::{databases, force_sole_voter, missing_half};
 pub use load_tracking::HotPartitionLimits;
-pub use partition_host::{PartitionHost, PartitionHostConfig, PartitionHostError};
+pub use partition_host::{PartitionHost, PartitionHostConfig, PartitionStorageOpenError};
 pub use state_machine::AppliedSplit;

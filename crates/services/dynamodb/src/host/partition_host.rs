@@ -13,16 +13,16 @@ use tokio_util::sync::CancellationToken;
 use quorate_archive::Archive;
 use quorate_base::BoxedFuture;
 use quorate_cipher::Cipher;
-use quorate_consensus::{GroupError, GroupId, MultiRaftHost, Voter, voter_id};
-use quorate_control::{Catalog, CatalogError, NodeExitCallback, RegionLinks, Txn, next_tick};
+use quorate_consensus::{GroupError, GroupId, MultiRaftHost, VoterContact, voter_id};
+use quorate_control::{Catalog, CatalogError, CrossRegionCaller, NodeExitCallback, Txn, next_tick};
 use quorate_dynamo_store::{PartitionId, PartitionStore, StoreError};
-use quorate_region::transport::{RpcClient, RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
 use crate::backups::BackupJobContext;
-use crate::global::GlobalTableContext;
+use crate::global_tables::GlobalTableContext;
 use crate::host::bulk_load::IncomingBulkLoads;
 use crate::host::catalog_cache::{CatalogCache, ITEMS_FORMAT, ReconcileScope};
-use crate::host::global_leader::GlobalPartitionLeader;
+use crate::host::global_leader::GlobalReplicationLeader;
 use crate::host::leader_tasks::{LeaderTaskContext, LeaderTasks};
 use crate::host::load_tracking::HotPartitionLimits;
 use crate::host::replicas::RunningReplicas;
@@ -30,10 +30,11 @@ use crate::host::state_machine::{AppliedSplit, StateMachineListeners};
 use crate::host::{data_folder, replica_removal};
 use crate::messages::{
     BulkLoadMessage, CENSUS, FILLS, NodeStatusRequest, PARTITION, PartitionOp, PartitionRequest,
-    PartitionResponse, ReplicaRefusal, ReplicaStatusEntry, SEED,
+    PartitionResponse, ReplicaRequestError, ReplicaStatusEntry, SEED,
 };
 use crate::model::{
-    DataFolderId, NodeDataFolder, PartitionNumber, PartitionRecord, ReplicaRole, TableRecord,
+    DataFolderId, NodeDataFolderRecord, PartitionNumber, PartitionRecord, ReplicaMembershipRole,
+    TableRecord,
 };
 use crate::routing::{PartitionClient, RoutingTable};
 
@@ -50,7 +51,7 @@ pub struct PartitionHostConfig {
     /// The cipher that encrypts the item store and the Raft logs on disk.
     pub cipher: Cipher,
     /// This node's identity and RPC address.
-    pub own: Voter,
+    pub own: VoterContact,
     /// The folder of the item store and the Raft log.
     pub folder: PathBuf,
     /// The size at which a partition is split.
@@ -69,7 +70,7 @@ pub struct PartitionHostConfig {
 
 /// Why a node cannot hold partitions.
 #[derive(Debug, thiserror::Error)]
-pub enum PartitionHostError {
+pub enum PartitionStorageOpenError {
     /// The node's store of DynamoDB items cannot be read.
     #[error("the items of this node cannot be opened: {0}")]
     Store(#[from] StoreError),
@@ -110,7 +111,7 @@ impl PartitionHost {
         config: PartitionHostConfig,
         catalog: Catalog,
         caller: Arc<RpcClient>,
-    ) -> BoxedFuture<'static, Result<Arc<PartitionHost>, PartitionHostError>> {
+    ) -> BoxedFuture<'static, Result<Arc<PartitionHost>, PartitionStorageOpenError>> {
         Box::pin(async move {
             let home = data_folder::open(&config.folder)?;
             let store = PartitionStore::open_with(
@@ -135,7 +136,7 @@ impl PartitionHost {
                 region: Arc::new(GlobalTableContext {
                     catalog: catalog.clone(),
                     calls: calls.clone(),
-                    links: RegionLinks::new(catalog.view().clone()),
+                    links: CrossRegionCaller::new(catalog.view().clone()),
                     numbers_writes: false.into(),
                 }),
                 calls,
@@ -167,45 +168,54 @@ impl PartitionHost {
             router,
         );
         let fills = self.fills.clone();
-        router.on(FILLS, move |_: RpcPeer, fill: String| {
+        router.on(FILLS, move |_: AuthenticatedRpcCaller, fill: String| {
             std::future::ready(Ok(fills.borrow().contains(&fill)))
         });
         let host = self.clone();
-        router.on(PARTITION, move |_: RpcPeer, question: PartitionRequest| {
-            let host = host.clone();
-            async move { Ok(host.answer(question).await) }
-        });
+        router.on(
+            PARTITION,
+            move |_: AuthenticatedRpcCaller, question: PartitionRequest| {
+                let host = host.clone();
+                async move { Ok(host.answer(question).await) }
+            },
+        );
         let host = self.clone();
-        router.on(SEED, move |_: RpcPeer, seed: BulkLoadMessage| {
-            let host = host.clone();
-            async move { Ok(host.take_seed(seed).await) }
-        });
+        router.on(
+            SEED,
+            move |_: AuthenticatedRpcCaller, seed: BulkLoadMessage| {
+                let host = host.clone();
+                async move { Ok(host.take_seed(seed).await) }
+            },
+        );
         let host = self.clone();
-        router.on(CENSUS, move |_: RpcPeer, _: NodeStatusRequest| {
-            let host = host.clone();
-            async move { Ok(host.replica_statuses()) }
-        });
+        router.on(
+            CENSUS,
+            move |_: AuthenticatedRpcCaller, _: NodeStatusRequest| {
+                let host = host.clone();
+                async move { Ok(host.replica_statuses()) }
+            },
+        );
     }
 
     async fn answer(
         &self,
         question: PartitionRequest,
-    ) -> Result<PartitionResponse, ReplicaRefusal> {
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         let replica = self
             .replicas
             .get(question.partition)
-            .ok_or(ReplicaRefusal::Elsewhere)?;
+            .ok_or(ReplicaRequestError::Elsewhere)?;
         if matches!(question.op, PartitionOp::Load(_)) {
             let is_filled = Box::pin(self.is_being_filled(question.partition)).await;
-            if !is_filled.map_err(|e| ReplicaRefusal::Unavailable(e.to_string()))? {
-                return Err(ReplicaRefusal::Invalid(String::from(
+            if !is_filled.map_err(|e| ReplicaRequestError::Unavailable(e.to_string()))? {
+                return Err(ReplicaRequestError::Invalid(String::from(
                     "the table is no longer being filled",
                 )));
             }
         }
         if replica.is_cross_region(&question.op).await? {
             let region = self.region.clone();
-            return Box::pin(GlobalPartitionLeader { replica, region }.answer(question.op)).await;
+            return Box::pin(GlobalReplicationLeader { replica, region }.answer(question.op)).await;
         }
         replica.answer(question.op).await
     }
@@ -336,14 +346,14 @@ impl PartitionHost {
     /// Registers this node's data folder id in the catalog, retrying until it succeeds.
     async fn register_home(self: Arc<Self>) {
         let node = self.config.own.node.as_str();
-        let record = NodeDataFolder {
+        let record = NodeDataFolderRecord {
             home: self.home,
             has_archive: self.config.has_archive,
             items_format: ITEMS_FORMAT,
             takes_seeds: true,
         };
         loop {
-            let reported = match self.catalog.read::<NodeDataFolder>(node).await {
+            let reported = match self.catalog.read::<NodeDataFolderRecord>(node).await {
                 Ok(Some(read)) if read.record == record => return,
                 Ok(_) => self.catalog.commit(Txn::new().put(node, &record)).await,
                 Err(e) => Err(e),
@@ -377,7 +387,10 @@ impl PartitionHost {
             };
             let record = &stored.record;
             let role = record.role_of(&self.config.own.node, self.home);
-            let runs = matches!(role, ReplicaRole::Founds | ReplicaRole::Joins);
+            let runs = matches!(
+                role,
+                ReplicaMembershipRole::Founds | ReplicaMembershipRole::Joins
+            );
             if !runs || self.replicas.get(number).is_some() {
                 continue;
             }
@@ -443,7 +456,7 @@ impl PartitionHost {
 fn leftovers(
     store: &PartitionStore,
     groups: &MultiRaftHost,
-) -> Result<BTreeSet<PartitionNumber>, PartitionHostError> {
+) -> Result<BTreeSet<PartitionNumber>, PartitionStorageOpenError> {
     let stored = store.partitions().into_iter();
     let mut found: BTreeSet<_> = stored.map(|id| PartitionNumber(id.0)).collect();
     let logged = groups.logged_groups()?.into_iter();

@@ -6,8 +6,8 @@ use tokio::sync::oneshot;
 
 use quorate_dynamo_store::ApplyOutcome;
 
-use crate::host::state_machine::{CommandOutcome, decode_outcome};
-use crate::messages::ReplicaRefusal;
+use crate::host::state_machine::{RaftCommandOutcome, decode_outcome};
+use crate::messages::ReplicaRequestError;
 
 /// Longest wait for a quorum.
 pub(crate) const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
@@ -26,7 +26,7 @@ pub(crate) enum ProposalOutcome {
 
 /// A Raft command (effect) in flight, and the reply to send once it is applied.
 pub(crate) struct PendingProposal<A> {
-    pub(crate) settled: oneshot::Receiver<Result<ProposalOutcome, ReplicaRefusal>>,
+    pub(crate) settled: oneshot::Receiver<Result<ProposalOutcome, ReplicaRequestError>>,
     pub(crate) answer: A,
 }
 
@@ -40,8 +40,8 @@ impl PendingProposal<()> {
 
 impl<A> PendingProposal<A> {
     /// Waits for the outcome of the proposed Raft command.
-    pub(crate) async fn wait(self) -> Result<(ProposalOutcome, A), ReplicaRefusal> {
-        let unknown = |why: &str| ReplicaRefusal::Unknown(why.to_owned());
+    pub(crate) async fn wait(self) -> Result<(ProposalOutcome, A), ReplicaRequestError> {
+        let unknown = |why: &str| ReplicaRequestError::Unknown(why.to_owned());
         match tokio::time::timeout(QUORUM_TIMEOUT, self.settled).await {
             Ok(Ok(settled)) => Ok((settled?, self.answer)),
             Ok(Err(_)) => Err(unknown("the node is stopping")),
@@ -51,22 +51,22 @@ impl<A> PendingProposal<A> {
 }
 
 /// Decodes the state machine's reply to a Raft command.
-pub(crate) fn settled(reply: &[u8]) -> Result<ProposalOutcome, ReplicaRefusal> {
-    settled_as(decode_outcome(reply).map_err(|e| ReplicaRefusal::Unknown(e.to_string()))?)
+pub(crate) fn settled(reply: &[u8]) -> Result<ProposalOutcome, ReplicaRequestError> {
+    settled_as(decode_outcome(reply).map_err(|e| ReplicaRequestError::Unknown(e.to_string()))?)
 }
 
 /// Maps a command's outcome to the result for its proposer.
-pub(crate) fn settled_as(fate: CommandOutcome) -> Result<ProposalOutcome, ReplicaRefusal> {
+pub(crate) fn settled_as(fate: RaftCommandOutcome) -> Result<ProposalOutcome, ReplicaRequestError> {
     match fate {
-        CommandOutcome::Applied(
+        RaftCommandOutcome::Applied(
             None | Some(ApplyOutcome::Applied | ApplyOutcome::Ignored | ApplyOutcome::Next(_)),
         ) => Ok(ProposalOutcome::Done),
-        CommandOutcome::OtherTerm | CommandOutcome::Applied(Some(ApplyOutcome::Stale)) => {
+        RaftCommandOutcome::OtherTerm | RaftCommandOutcome::Applied(Some(ApplyOutcome::Stale)) => {
             Ok(ProposalOutcome::Again)
         }
-        CommandOutcome::Applied(Some(ApplyOutcome::WrongPartition)) => {
-            Err(ReplicaRefusal::Elsewhere)
+        RaftCommandOutcome::Applied(Some(ApplyOutcome::WrongPartition)) => {
+            Err(ReplicaRequestError::Elsewhere)
         }
-        CommandOutcome::Applied(Some(ApplyOutcome::Refused)) => Ok(ProposalOutcome::Refused),
+        RaftCommandOutcome::Applied(Some(ApplyOutcome::Refused)) => Ok(ProposalOutcome::Refused),
     }
 }

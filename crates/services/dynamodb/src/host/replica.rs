@@ -9,23 +9,23 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use quorate_base::{NodeId, Revision, UnixMillis};
-use quorate_consensus::{GroupError, HostedGroup, VoterId};
+use quorate_consensus::{GroupError, HostedGroupHandle, VoterId};
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{
     GsiOutboxEntry, GsiSenderId, ItemReadResult, Partition, PartitionEffect, ReadError,
 };
 
-use crate::host::global_leader::GlobalLeaderState;
+use crate::host::global_leader::GlobalReplicationProgress;
 use crate::host::index_feed::IndexFeedProgress;
 use crate::host::load_tracking::ReplicaLoadTracker;
 use crate::host::proposals::{ProposalOutcome, QUORUM_TIMEOUT};
 use crate::host::transactions;
 use crate::messages::{
-    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRefusal, ReplicaStats,
+    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRequestError, ReplicaStats,
     ReplicaStatusEntry,
 };
 use crate::model::{IndexNumber, PartitionNumber};
-use crate::throttle::{CapacityRequest, TableTokenBuckets, ThroughputKind};
+use crate::throttle::{TableTokenBuckets, ThroughputKind, TokenBucketRequest};
 
 /// The most attempts at one read. A read is retried if the leader's lease expired before it finished.
 pub(super) const READS_MAX: usize = 3;
@@ -40,7 +40,7 @@ pub(super) const POLL_PAUSE: Duration = Duration::from_millis(5);
 pub(crate) struct PartitionReplica {
     pub(crate) number: PartitionNumber,
     pub(crate) partition: Partition,
-    pub(crate) group: HostedGroup,
+    pub(crate) group: HostedGroupHandle,
     /// Whether the replica joined an existing group. It is empty until it receives the state, and must not serve reads before.
     joined: bool,
     /// Whether this replica's main background task is running.
@@ -49,7 +49,7 @@ pub(crate) struct PartitionReplica {
     pub(crate) moves: AtomicBool,
     /// Whether a task is updating the partition's list of streams and backups, or trimming its change log.
     pub(crate) trims: AtomicBool,
-    pub(crate) seat: GlobalLeaderState,
+    pub(crate) seat: GlobalReplicationProgress,
     /// When the partition was last found too large but impossible to split.
     pub(crate) indivisible: Mutex<Option<Instant>>,
     /// When the partition was last found overloaded at a single hash position, which no split can relieve.
@@ -57,7 +57,7 @@ pub(crate) struct PartitionReplica {
     /// The replica's request load.
     pub(crate) heat: ReplicaLoadTracker,
     /// The cached check that this partition's index definitions match the table's.
-    pub(crate) described: Mutex<Option<IndexSpecCheck>>,
+    pub(crate) described: Mutex<Option<CachedIndexSpecCheck>>,
     /// The last term in which this replica led with all earlier commands applied.
     ready_term: AtomicU64,
     /// The token buckets that throttle the table. Only the table's first partition has them.
@@ -74,7 +74,7 @@ pub(crate) struct PartitionReplica {
 
 /// The cached result of a partition leader's check that its index definitions match those in the table's catalog record.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct IndexSpecCheck {
+pub(crate) struct CachedIndexSpecCheck {
     /// The Raft term in which the leader checked its index definitions.
     pub(crate) term: u64,
     /// The revision of the table's catalog record against which the index definitions were checked.
@@ -87,7 +87,7 @@ impl PartitionReplica {
     pub(crate) fn new(
         number: PartitionNumber,
         partition: Partition,
-        group: HostedGroup,
+        group: HostedGroupHandle,
         joined: bool,
     ) -> PartitionReplica {
         PartitionReplica {
@@ -98,7 +98,7 @@ impl PartitionReplica {
             busy: AtomicBool::new(false),
             moves: AtomicBool::new(false),
             trims: AtomicBool::new(false),
-            seat: GlobalLeaderState::default(),
+            seat: GlobalReplicationProgress::default(),
             indivisible: Mutex::default(),
             indivisible_heat: Mutex::default(),
             heat: ReplicaLoadTracker::new(Instant::now()),
@@ -116,7 +116,7 @@ impl PartitionReplica {
     pub(crate) async fn answer(
         self: &Arc<Self>,
         op: PartitionOp,
-    ) -> Result<PartitionResponse, ReplicaRefusal> {
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         match op {
             PartitionOp::Get {
                 key,
@@ -143,7 +143,7 @@ impl PartitionReplica {
                 if own.contains(plan.range.first) && own.contains(plan.range.last) {
                     Ok(PartitionResponse::Page(page))
                 } else {
-                    Err(ReplicaRefusal::Elsewhere)
+                    Err(ReplicaRequestError::Elsewhere)
                 }
             }
             PartitionOp::Write { write, images } => self.write(&write, images).await,
@@ -171,12 +171,12 @@ impl PartitionReplica {
                 tokio::task::yield_now().await;
                 let rows = self.read(ReadConsistency::Strong, |p| p.index_rows(index.0, &row));
                 let unknown =
-                    || ReplicaRefusal::Unavailable(String::from("the index is not fed yet"));
+                    || ReplicaRequestError::Unavailable(String::from("the index is not fed yet"));
                 rows.await?
                     .map(PartitionResponse::IndexRows)
                     .ok_or_else(unknown)
             }
-            PartitionOp::Peer(..) | PartitionOp::Standing(..) => Err(ReplicaRefusal::Invalid(
+            PartitionOp::Peer(..) | PartitionOp::Standing(..) => Err(ReplicaRequestError::Invalid(
                 String::from("this replica reaches no other region"),
             )),
             PartitionOp::Measure => Ok(PartitionResponse::Measured(self.measure())),
@@ -190,7 +190,7 @@ impl PartitionReplica {
         fences: Vec<GsiSenderId>,
         source: GsiSenderId,
         entries: Vec<GsiOutboxEntry>,
-    ) -> Result<PartitionResponse, ReplicaRefusal> {
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         for entry in &entries {
             let bytes = entry.encoded_bytes() as u64;
             self.heat.note_write(bytes, || Some(entry.position()));
@@ -199,7 +199,7 @@ impl PartitionReplica {
             // Fence off the sender's pre-split id first. Otherwise a delayed batch of GSI updates from before the split could
             // overwrite these.
             if self.command(&PartitionEffect::Fence { source }).await? != ProposalOutcome::Done {
-                return Err(ReplicaRefusal::Elsewhere);
+                return Err(ReplicaRequestError::Elsewhere);
             }
         }
         match self
@@ -207,7 +207,7 @@ impl PartitionReplica {
             .await?
         {
             ProposalOutcome::Done => Ok(PartitionResponse::Done),
-            _ => Err(ReplicaRefusal::Elsewhere),
+            _ => Err(ReplicaRequestError::Elsewhere),
         }
     }
 
@@ -229,11 +229,13 @@ impl PartitionReplica {
         &self,
         index: IndexNumber,
         side: ThroughputKind,
-        draw: CapacityRequest,
-    ) -> Result<PartitionResponse, ReplicaRefusal> {
+        draw: TokenBucketRequest,
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         let leadership = self.group.leadership();
         if !leadership.own {
-            return Err(ReplicaRefusal::NotLeader(self.node_of(leadership.leader)));
+            return Err(ReplicaRequestError::NotLeader(
+                self.node_of(leadership.leader),
+            ));
         }
         let now_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
         let mut buckets = self.buckets.lock().expect("no holder panics");
@@ -276,10 +278,12 @@ impl PartitionReplica {
     }
 
     /// The term in which this replica is the leader, and ready to evaluate writes.
-    pub(crate) async fn leader_term(&self) -> Result<u64, ReplicaRefusal> {
+    pub(crate) async fn leader_term(&self) -> Result<u64, ReplicaRequestError> {
         let leadership = self.group.leadership();
         if !leadership.own {
-            return Err(ReplicaRefusal::NotLeader(self.node_of(leadership.leader)));
+            return Err(ReplicaRequestError::NotLeader(
+                self.node_of(leadership.leader),
+            ));
         }
         if self.ready_term.load(Ordering::Acquire) == leadership.term {
             return Ok(leadership.term);
@@ -290,7 +294,7 @@ impl PartitionReplica {
         // meanwhile.
         let after = self.group.leadership();
         if !after.own || after.term != leadership.term {
-            return Err(ReplicaRefusal::NotLeader(self.node_of(after.leader)));
+            return Err(ReplicaRequestError::NotLeader(self.node_of(after.leader)));
         }
         self.ready_term.store(after.term, Ordering::Release);
         Ok(after.term)
@@ -310,10 +314,10 @@ impl PartitionReplica {
         &self,
         freshness: ReadConsistency,
         read: impl Fn(&Partition) -> Result<T, ReadError>,
-    ) -> Result<T, ReplicaRefusal> {
+    ) -> Result<T, ReplicaRequestError> {
         if self.joined && !self.group.has_state() {
             let why = "this replica has no state yet";
-            return Err(ReplicaRefusal::Unavailable(why.to_owned()));
+            return Err(ReplicaRequestError::Unavailable(why.to_owned()));
         }
         for _ in 0..READS_MAX {
             let permit = match freshness {
@@ -328,7 +332,7 @@ impl PartitionReplica {
                 return Ok(found);
             }
         }
-        Err(ReplicaRefusal::Unavailable(String::from(
+        Err(ReplicaRequestError::Unavailable(String::from(
             "the leader's lease ran out during the read",
         )))
     }
@@ -338,7 +342,7 @@ impl PartitionReplica {
         key: &Item,
         projection: Option<&Projection>,
         freshness: ReadConsistency,
-    ) -> Result<PartitionResponse, ReplicaRefusal> {
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         let deadline = Instant::now() + LOCK_WAIT;
         loop {
             let found: ItemReadResult = self.read(freshness, |p| p.read(key)).await?;
@@ -346,7 +350,7 @@ impl PartitionReplica {
             if freshness == ReadConsistency::Strong && found.locked.is_some() {
                 if Instant::now() >= deadline {
                     let why = "the item is locked by a transaction";
-                    return Err(ReplicaRefusal::Unavailable(why.to_owned()));
+                    return Err(ReplicaRequestError::Unavailable(why.to_owned()));
                 }
                 tokio::time::sleep(POLL_PAUSE).await;
                 continue;
@@ -380,17 +384,17 @@ impl PartitionReplica {
 }
 
 /// Converts a Raft error into a refusal that says the request was certainly not executed.
-pub(super) fn not_executed(e: GroupError) -> ReplicaRefusal {
+pub(super) fn not_executed(e: GroupError) -> ReplicaRequestError {
     match e {
-        GroupError::NotLeader(voter) => ReplicaRefusal::NotLeader(voter.map(|v| v.node)),
-        GroupError::Unavailable(why) => ReplicaRefusal::Unavailable(why),
+        GroupError::NotLeader(voter) => ReplicaRequestError::NotLeader(voter.map(|v| v.node)),
+        GroupError::Unavailable(why) => ReplicaRequestError::Unavailable(why),
     }
 }
 
-pub(super) fn unread(e: ReadError) -> ReplicaRefusal {
+pub(super) fn unread(e: ReadError) -> ReplicaRequestError {
     match e {
-        ReadError::WrongPartition => ReplicaRefusal::Elsewhere,
-        ReadError::Validation(e) => ReplicaRefusal::Invalid(e.message),
-        ReadError::Store(e) => ReplicaRefusal::Unavailable(e.to_string()),
+        ReadError::WrongPartition => ReplicaRequestError::Elsewhere,
+        ReadError::Validation(e) => ReplicaRequestError::Invalid(e.message),
+        ReadError::Store(e) => ReplicaRequestError::Unavailable(e.to_string()),
     }
 }

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_consensus::{GroupError, Voter, VoterId, voter_id};
+use quorate_consensus::{GroupError, VoterContact, VoterId, voter_id};
 use quorate_control::{Catalog, CatalogError, NodeRecord, Txn};
 
 use crate::host::leader_tasks::LeaderTaskError;
 use crate::host::replica::PartitionReplica;
-use crate::messages::ReplicaRefusal;
+use crate::messages::ReplicaRequestError;
 use crate::model::{PartitionRecord, PartitionState};
 
 /// The timeout of one membership change, after which the record is reread. A new replica keeps catching up meanwhile.
@@ -49,12 +49,12 @@ pub(crate) async fn drive(
             return Ok(false);
         };
         let address = registered.record.address;
-        voters.push(Voter { node, address });
+        voters.push(VoterContact { node, address });
     }
     let changed = replica.group.change_voters(voters, STEP_TIMEOUT).await;
     changed.map_err(|e| match e {
-        GroupError::NotLeader(voter) => ReplicaRefusal::NotLeader(voter.map(|v| v.node)),
-        GroupError::Unavailable(why) => ReplicaRefusal::Unavailable(why),
+        GroupError::NotLeader(voter) => ReplicaRequestError::NotLeader(voter.map(|v| v.node)),
+        GroupError::Unavailable(why) => ReplicaRequestError::Unavailable(why),
     })?;
     let Some(next) = read.record.moved_on() else {
         return Ok(false);

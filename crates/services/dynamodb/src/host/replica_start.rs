@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_consensus::{GroupId, InitialVoters, Voter};
+use quorate_consensus::{GroupId, InitialVoters, VoterContact};
 use quorate_dynamo_store::{Partition, PartitionId, PartitionSpec, PartitionStore, StoreError};
 
 use crate::host::catalog_cache::CatalogCache;
@@ -10,7 +10,7 @@ use crate::host::partition_host::{PartitionHost, ReplicaReconcileError};
 use crate::host::replica::PartitionReplica;
 use crate::host::state_machine::{AppliedSplit, PartitionStateMachine};
 use crate::model::partition_spec::spec_of;
-use crate::model::{PartitionNumber, PartitionRecord, PartitionState, ReplicaRole};
+use crate::model::{PartitionNumber, PartitionRecord, PartitionState, ReplicaMembershipRole};
 
 impl PartitionHost {
     /// Starts a replica that the catalog places on this node. False if it cannot start yet.
@@ -18,7 +18,7 @@ impl PartitionHost {
         &self,
         number: PartitionNumber,
         record: &PartitionRecord,
-        role: ReplicaRole,
+        role: ReplicaMembershipRole,
         known: &CatalogCache,
     ) -> Result<bool, ReplicaReconcileError> {
         let id = PartitionId(number.0);
@@ -35,17 +35,17 @@ impl PartitionHost {
             // This node's replica of the parent partition has not applied the split yet. Applying it will create this replica.
             None if self.waits_for_split(record, known) => return Ok(false),
             // A replica that joins an existing Raft group begins with the partition's current hash range.
-            None if role == ReplicaRole::Joins => self.store.create(id, spec)?,
+            None if role == ReplicaMembershipRole::Joins => self.store.create(id, spec)?,
             None => create_founder(&self.store, id, spec, record)?,
         };
         let preferred = voters.iter().find(|v| v.node == record.preferred);
         let origin = InitialVoters {
-            preferred_leader: preferred.map_or(0, Voter::id),
+            preferred_leader: preferred.map_or(0, VoterContact::id),
             has_served: record.state != PartitionState::Creating,
             voters,
         };
         let beginning = match role {
-            ReplicaRole::Founds => ReplicaOrigin::of(record, &partition, origin),
+            ReplicaMembershipRole::Founds => ReplicaOrigin::of(record, &partition, origin),
             _ => ReplicaOrigin::Late,
         };
         self.launch(number, partition, beginning).await?;
@@ -61,7 +61,7 @@ impl PartitionHost {
         match self.replicas.get(left) {
             Some(left) => left.partition.spec().range.contains(record.range.first),
             None => known.partition(left).is_some_and(|left| {
-                left.role_of(&self.config.own.node, self.home) == ReplicaRole::Founds
+                left.role_of(&self.config.own.node, self.home) == ReplicaMembershipRole::Founds
             }),
         }
     }
@@ -183,7 +183,7 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use quorate_dynamo_lang::{KeySchema, ScalarType};
-    use quorate_dynamo_store::{PartitionKind, StoredTableId};
+    use quorate_dynamo_store::{PartitionOwnerKind, StoredTableId};
 
     use super::*;
     use crate::model::{HashRange, IndexNumber, TableNumber};
@@ -199,7 +199,7 @@ mod tests {
             local_indexes: Vec::new(),
             global_indexes: Vec::new(),
             ttl_attribute: None,
-            kind: PartitionKind::Base,
+            kind: PartitionOwnerKind::Base,
         }
     }
 

@@ -17,7 +17,8 @@ use tokio::time::Instant;
 use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError, Txn};
 use quorate_dynamo_store::{
-    ChangeConsumers, Partition, PartitionEffect, PartitionId, PartitionStats, SplitPlan, StoreError,
+    ChangeConsumers, Partition, PartitionEffect, PartitionId, PartitionSizeStats,
+    PartitionSplitPoint, StoreError,
 };
 
 use crate::host::leader_tasks::{LeaderTaskContext, LeaderTaskError};
@@ -25,8 +26,10 @@ use crate::host::load_tracking::{HotSplitPoint, decide_cut};
 use crate::host::replica::PartitionReplica;
 use crate::host::replica_moves;
 use crate::host::split_leader;
-use crate::messages::ReplicaRefusal;
-use crate::model::{HashRange, IdCounter, PartitionNumber, PartitionRecord, PartitionState};
+use crate::messages::ReplicaRequestError;
+use crate::model::{
+    HashRange, PartitionNumber, PartitionRecord, PartitionState, TableNumberCounters,
+};
 
 /// How long a partition that cannot be split is left alone.
 const INDIVISIBLE_FOR: Duration = Duration::from_secs(300);
@@ -44,7 +47,7 @@ pub(crate) enum SplitReason {
 pub(crate) fn reason(
     record: &PartitionRecord,
     replica: &PartitionReplica,
-    stats: &PartitionStats,
+    stats: &PartitionSizeStats,
     split_bytes: u64,
 ) -> Option<SplitReason> {
     let divisible = record.state == PartitionState::Serving
@@ -112,7 +115,7 @@ pub(crate) async fn drive(
         // halves must then not be written to the catalog.
         if replica.partition.spec().range.last >= plan.at {
             let why = String::from("the split was not carried out");
-            return Err(ReplicaRefusal::Unavailable(why).into());
+            return Err(ReplicaRequestError::Unavailable(why).into());
         }
         if let Some(successor) = successor {
             preferred = split_leader::await_leader(reach, right, successor).await;
@@ -126,7 +129,7 @@ pub(crate) async fn drive(
 async fn plan(
     replica: &Arc<PartitionReplica>,
     reason: SplitReason,
-) -> Result<Option<SplitPlan>, LeaderTaskError> {
+) -> Result<Option<PartitionSplitPoint>, LeaderTaskError> {
     match reason {
         SplitReason::Size => {
             let planned = read(replica, Partition::plan_split).await?;
@@ -158,7 +161,10 @@ fn note_hopeless(found: &Mutex<Option<Instant>>) {
     *found.lock().expect("no holder panics") = Some(Instant::now());
 }
 
-async fn measured(replica: &Arc<PartitionReplica>, at: u64) -> Result<SplitPlan, LeaderTaskError> {
+async fn measured(
+    replica: &Arc<PartitionReplica>,
+    at: u64,
+) -> Result<PartitionSplitPoint, LeaderTaskError> {
     read(replica, move |partition| partition.measure_split(at)).await
 }
 
@@ -168,7 +174,7 @@ async fn read<T: Send + 'static>(
 ) -> Result<T, LeaderTaskError> {
     let partition = replica.partition.clone();
     let found = tokio::task::spawn_blocking(move || read(&partition)).await;
-    Ok(found.map_err(|e| ReplicaRefusal::Unavailable(e.to_string()))??)
+    Ok(found.map_err(|e| ReplicaRequestError::Unavailable(e.to_string()))??)
 }
 
 /// Allocates a number for the split's right half, and records it with the split position in the catalog.
@@ -179,7 +185,9 @@ async fn decide(
     reason: SplitReason,
 ) -> Result<Option<(u64, PartitionNumber)>, LeaderTaskError> {
     let id = replica.number.record_id();
-    let counter = catalog.read::<IdCounter>(IdCounter::ID).await?;
+    let counter = catalog
+        .read::<TableNumberCounters>(TableNumberCounters::ID)
+        .await?;
     let read = catalog.read::<PartitionRecord>(&id).await?;
     let (Some(counter), Some(read)) = (counter, read) else {
         return Ok(None);
@@ -227,7 +235,7 @@ async fn publish(
     }
     let Some(last_of_left) = at.checked_sub(1) else {
         let why = String::from("a split at the first position of all");
-        return Err(ReplicaRefusal::Unavailable(why).into());
+        return Err(ReplicaRequestError::Unavailable(why).into());
     };
     let mut left_record = read.record.clone();
     left_record.began_with = Some(read.record.began_with.unwrap_or(read.record.range));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use tokio::sync::{Notify, mpsc};
 
-use quorate_consensus::{DurableStateMachine, LoggedCommand, Voter, voters_at};
+use quorate_consensus::{DurableStateMachine, LoggedCommand, VoterContact, voters_at};
 use quorate_dynamo_store::{ApplyOutcome, Partition, PartitionEffect, PartitionStore};
 
 use crate::model::PartitionNumber;
@@ -20,7 +20,7 @@ const TERM_BYTES: usize = 8;
 
 /// The outcome of a committed command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum CommandOutcome {
+pub(crate) enum RaftCommandOutcome {
     /// The partition applied the Raft command, with this outcome. None for a no-op command.
     Applied(Option<ApplyOutcome>),
     /// The command was not applied: it was appended to the Raft log in another term than the one in which the leader evaluated it.
@@ -39,11 +39,13 @@ pub(crate) fn command(term: u64, effect: &[u8]) -> Vec<u8> {
 ///
 /// # Errors
 /// If the reply is malformed.
-pub(crate) fn decode_outcome(reply: &[u8]) -> io::Result<CommandOutcome> {
+pub(crate) fn decode_outcome(reply: &[u8]) -> io::Result<RaftCommandOutcome> {
     match reply.split_first() {
-        Some((&APPLIED, [])) => Ok(CommandOutcome::Applied(None)),
-        Some((&APPLIED, rest)) => Ok(CommandOutcome::Applied(Some(ApplyOutcome::decode(rest)?))),
-        Some((&OTHER_TERM, [])) => Ok(CommandOutcome::OtherTerm),
+        Some((&APPLIED, [])) => Ok(RaftCommandOutcome::Applied(None)),
+        Some((&APPLIED, rest)) => Ok(RaftCommandOutcome::Applied(Some(ApplyOutcome::decode(
+            rest,
+        )?))),
+        Some((&OTHER_TERM, [])) => Ok(RaftCommandOutcome::OtherTerm),
         _ => Err(io::Error::other("an answer of the partition is damaged")),
     }
 }
@@ -56,7 +58,7 @@ pub struct AppliedSplit {
     /// The partition that the split created for the right half of the hash range.
     pub right: PartitionNumber,
     /// The left half's voters at the split's log entry. Every replica of the right half starts with this membership.
-    pub voters: Vec<Voter>,
+    pub voters: Vec<VoterContact>,
 }
 
 /// Listeners for the state machine's events.

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use crate::host::writes::EVALUATIONS_MAX;
 use quorate_base::UnixMillis;
-use quorate_dynamo_store::{PartitionEffect, TxnId, WriteError, WriteOp};
+use quorate_dynamo_store::{ItemWriteRejection, PartitionEffect, TxnId, WriteOp};
 
 use crate::host::leader_tasks::LeaderTaskError;
 use crate::host::proposals::ProposalOutcome;
 use crate::host::replica::PartitionReplica;
 use crate::messages::{
-    PartitionOp, PartitionResponse, ReplicaRefusal, TransactionDecision, WriteRejection,
+    PartitionOp, PartitionResponse, ReplicaRequestError, TransactionDecision, WriteRejection,
 };
 use crate::routing::PartitionClient;
 use crate::transaction_ledger;
@@ -27,7 +27,7 @@ pub(crate) async fn prepare(
     replica: &Arc<PartitionReplica>,
     txn: TxnId,
     writes: &[WriteOp],
-) -> Result<PartitionResponse, ReplicaRefusal> {
+) -> Result<PartitionResponse, ReplicaRequestError> {
     for _ in 0..EVALUATIONS_MAX {
         let term = replica.leader_term().await?;
         let keys: Result<Vec<_>, _> = writes.iter().map(|op| replica.key(op)).collect();
@@ -61,15 +61,18 @@ pub(crate) async fn prepare(
             ProposalOutcome::Again | ProposalOutcome::Refused => {}
         }
     }
-    Err(ReplicaRefusal::Unavailable(String::from(
+    Err(ReplicaRequestError::Unavailable(String::from(
         "leadership or indexes changed while the transaction was prepared",
     )))
 }
 
-fn not_prepared(refused: Vec<Option<WriteError>>) -> Result<PartitionResponse, ReplicaRefusal> {
-    let elsewhere = |e: &Option<WriteError>| matches!(e, Some(WriteError::WrongPartition));
+fn not_prepared(
+    refused: Vec<Option<ItemWriteRejection>>,
+) -> Result<PartitionResponse, ReplicaRequestError> {
+    let elsewhere =
+        |e: &Option<ItemWriteRejection>| matches!(e, Some(ItemWriteRejection::WrongPartition));
     if refused.iter().any(elsewhere) {
-        return Err(ReplicaRefusal::Elsewhere);
+        return Err(ReplicaRequestError::Elsewhere);
     }
     let reasons = refused.into_iter().map(|e| e.map(WriteRejection::from));
     Ok(PartitionResponse::NotPrepared(reasons.collect()))
@@ -80,7 +83,7 @@ pub(crate) async fn finish(
     replica: &PartitionReplica,
     txn: TxnId,
     decision: TransactionDecision,
-) -> Result<(), ReplicaRefusal> {
+) -> Result<(), ReplicaRequestError> {
     let effect = match decision {
         TransactionDecision::Commit { stamp_ms } => PartitionEffect::CommitAt { txn, stamp_ms },
         TransactionDecision::Abort => PartitionEffect::Abort { txn },
@@ -94,14 +97,14 @@ pub(crate) async fn finish_at(
     txn: TxnId,
     decision: TransactionDecision,
     position: u64,
-) -> Result<PartitionResponse, ReplicaRefusal> {
+) -> Result<PartitionResponse, ReplicaRequestError> {
     finish(replica, txn, decision).await?;
     // A partition's hash range only shrinks, so the decision was applied to at least its current range.
     let range = replica.partition.spec().range;
     range
         .contains(position)
         .then_some(PartitionResponse::Finished(range.last))
-        .ok_or(ReplicaRefusal::Elsewhere)
+        .ok_or(ReplicaRequestError::Elsewhere)
 }
 
 /// Records a transaction's commit or abort decision unless one exists, and returns the recorded one. A commit is refused too long
@@ -111,7 +114,7 @@ pub(crate) async fn decide(
     txn: TxnId,
     wanted: TransactionDecision,
     begun_ms: u64,
-) -> Result<PartitionResponse, ReplicaRefusal> {
+) -> Result<PartitionResponse, ReplicaRequestError> {
     let now = UnixMillis::now().0;
     let in_time = now.saturating_sub(begun_ms) < transaction_ledger::COMMIT_WITHIN_MS;
     let decision = if in_time {
@@ -125,7 +128,7 @@ pub(crate) async fn decide(
         PartitionResponse::NotWritten(WriteRejection::ConditionFailed { old: Some(old) }) => Ok(
             PartitionResponse::Decided(transaction_ledger::decided(&old)),
         ),
-        other => Err(ReplicaRefusal::Unavailable(format!(
+        other => Err(ReplicaRequestError::Unavailable(format!(
             "the ledger answered {other:?}"
         ))),
     }

@@ -8,14 +8,16 @@ use tokio::time::Instant;
 
 use quorate_base::UnixMillis;
 use quorate_consensus::GroupError;
-use quorate_dynamo_store::{ItemKey, Latch, PartitionEffect, WriteAnswer, WriteError, WriteOp};
+use quorate_dynamo_store::{
+    HashedItemKey, ItemWriteRejection, ItemWriteResponse, Latch, PartitionEffect, WriteOp,
+};
 
 use crate::host::proposals::{
     PendingProposal, ProposalOutcome, QUORUM_TIMEOUT, settled, settled_as,
 };
 use crate::host::replica::{POLL_PAUSE, PartitionReplica, READS_MAX, not_executed, unread};
-use crate::host::state_machine::{CommandOutcome, command, decode_outcome};
-use crate::messages::{PartitionResponse, ReplicaRefusal};
+use crate::host::state_machine::{RaftCommandOutcome, command, decode_outcome};
+use crate::messages::{PartitionResponse, ReplicaRequestError};
 
 /// The most evaluations of one write. It is evaluated again if the term or the index definitions changed before the command was
 /// applied.
@@ -32,7 +34,7 @@ impl PartitionReplica {
         self: &Arc<Self>,
         op: &WriteOp,
         images: bool,
-    ) -> Result<PartitionResponse, ReplicaRefusal> {
+    ) -> Result<PartitionResponse, ReplicaRequestError> {
         for _ in 0..EVALUATIONS_MAX {
             let term = self.leader_term().await?;
             let key = self.key(op)?;
@@ -59,8 +61,10 @@ impl PartitionReplica {
                     let settling = self.submit(term, &effect, expected)?;
                     settling.with(wrote(evaluated.answer, images))
                 }
-                Err(WriteError::WrongPartition) => return Err(ReplicaRefusal::Elsewhere),
-                Err(WriteError::OnTheirWay) => {
+                Err(ItemWriteRejection::WrongPartition) => {
+                    return Err(ReplicaRequestError::Elsewhere);
+                }
+                Err(ItemWriteRejection::OnTheirWay) => {
                     self.drain(&[key]).await?;
                     continue;
                 }
@@ -80,7 +84,7 @@ impl PartitionReplica {
                     // This write was evaluated on the result of an uncommitted one, which a preceding split or index change may
                     // have voided. A real Raft command would then be refused too, but a no-op is not, so check here.
                     if !self.partition.holds(&key) {
-                        return Err(ReplicaRefusal::Elsewhere);
+                        return Err(ReplicaRequestError::Elsewhere);
                     }
                     if self.partition.revision() == revision {
                         return Ok(answer);
@@ -90,18 +94,18 @@ impl PartitionReplica {
                 ProposalOutcome::Again | ProposalOutcome::Refused => {}
             }
         }
-        Err(ReplicaRefusal::Unavailable(String::from(
+        Err(ReplicaRequestError::Unavailable(String::from(
             "leadership or indexes changed during the write",
         )))
     }
 
     /// Waits until no write of these keys is in flight. Their latch blocks new ones.
-    pub(crate) async fn drain(&self, keys: &[ItemKey]) -> Result<(), ReplicaRefusal> {
+    pub(crate) async fn drain(&self, keys: &[HashedItemKey]) -> Result<(), ReplicaRequestError> {
         let deadline = Instant::now() + QUORUM_TIMEOUT;
         while self.partition.expects(keys) {
             if Instant::now() >= deadline {
                 let why = "earlier writes of the item are not settled";
-                return Err(ReplicaRefusal::Unavailable(why.to_owned()));
+                return Err(ReplicaRequestError::Unavailable(why.to_owned()));
             }
             tokio::time::sleep(DRAIN_PAUSE).await;
         }
@@ -109,7 +113,10 @@ impl PartitionReplica {
     }
 
     /// Re-evaluates a refused write as a strong read: a refusal reveals the state, so it must not be stale.
-    pub(crate) async fn confirmed<T>(&self, read: impl Fn() -> T) -> Result<T, ReplicaRefusal> {
+    pub(crate) async fn confirmed<T>(
+        &self,
+        read: impl Fn() -> T,
+    ) -> Result<T, ReplicaRequestError> {
         for _ in 0..READS_MAX {
             let permit = self.group.read_permit(QUORUM_TIMEOUT).await;
             let permit = permit.map_err(not_executed)?;
@@ -118,20 +125,20 @@ impl PartitionReplica {
                 return Ok(found);
             }
         }
-        Err(ReplicaRefusal::Unavailable(String::from(
+        Err(ReplicaRequestError::Unavailable(String::from(
             "the leader's lease ran out during the write",
         )))
     }
 
     /// The storage key of the item that this operation writes.
-    pub(crate) fn key(&self, op: &WriteOp) -> Result<ItemKey, ReplicaRefusal> {
+    pub(crate) fn key(&self, op: &WriteOp) -> Result<HashedItemKey, ReplicaRequestError> {
         self.partition.key(op.key()).map_err(unread)
     }
 
     /// Acquires the latch of these keys.
-    pub(crate) async fn latch(&self, keys: &[ItemKey]) -> Result<Latch, ReplicaRefusal> {
+    pub(crate) async fn latch(&self, keys: &[HashedItemKey]) -> Result<Latch, ReplicaRequestError> {
         let latch = self.partition.latch(keys).await;
-        latch.map_err(|e| ReplicaRefusal::Unavailable(e.to_string()))
+        latch.map_err(|e| ReplicaRequestError::Unavailable(e.to_string()))
     }
 
     /// Queues a Raft command that was evaluated in the Raft term `term`. `held` is a guard on the item's key. It is dropped once
@@ -141,7 +148,7 @@ impl PartitionReplica {
         term: u64,
         effect: &[u8],
         held: T,
-    ) -> Result<PendingProposal<()>, ReplicaRefusal> {
+    ) -> Result<PendingProposal<()>, ReplicaRequestError> {
         let submitted = self
             .group
             .submit(command(term, effect))
@@ -152,11 +159,11 @@ impl PartitionReplica {
             let settled = match submitted.answer().await {
                 Ok(reply) => settled(&reply),
                 Err(GroupError::NotLeader(voter)) => {
-                    Err(ReplicaRefusal::NotLeader(voter.map(|v| v.node)))
+                    Err(ReplicaRequestError::NotLeader(voter.map(|v| v.node)))
                 }
-                Err(GroupError::Unavailable(why)) => Err(ReplicaRefusal::Unknown(why)),
+                Err(GroupError::Unavailable(why)) => Err(ReplicaRequestError::Unknown(why)),
             };
-            let unknown = matches!(settled, Err(ReplicaRefusal::Unknown(_)));
+            let unknown = matches!(settled, Err(ReplicaRequestError::Unknown(_)));
             // Ignore a send error: the caller may have stopped waiting for the outcome.
             let _ = sender.send(settled);
             if unknown {
@@ -174,12 +181,16 @@ impl PartitionReplica {
     pub(crate) async fn command(
         &self,
         effect: &PartitionEffect,
-    ) -> Result<ProposalOutcome, ReplicaRefusal> {
+    ) -> Result<ProposalOutcome, ReplicaRequestError> {
         let term = self.leader_term().await?;
         self.propose(term, effect.encode()).await
     }
 
-    async fn propose(&self, term: u64, effect: Vec<u8>) -> Result<ProposalOutcome, ReplicaRefusal> {
+    async fn propose(
+        &self,
+        term: u64,
+        effect: Vec<u8>,
+    ) -> Result<ProposalOutcome, ReplicaRequestError> {
         settled_as(self.outcome(term, effect).await?)
     }
 
@@ -188,14 +199,16 @@ impl PartitionReplica {
         &self,
         term: u64,
         effect: Vec<u8>,
-    ) -> Result<CommandOutcome, ReplicaRefusal> {
+    ) -> Result<RaftCommandOutcome, ReplicaRequestError> {
         let command = command(term, &effect);
         match self.group.propose(command, QUORUM_TIMEOUT).await {
-            Ok(reply) => decode_outcome(&reply).map_err(|e| ReplicaRefusal::Unknown(e.to_string())),
-            Err(GroupError::NotLeader(voter)) => {
-                Err(ReplicaRefusal::NotLeader(voter.map(|v| v.node)))
+            Ok(reply) => {
+                decode_outcome(&reply).map_err(|e| ReplicaRequestError::Unknown(e.to_string()))
             }
-            Err(GroupError::Unavailable(why)) => Err(ReplicaRefusal::Unknown(why)),
+            Err(GroupError::NotLeader(voter)) => {
+                Err(ReplicaRequestError::NotLeader(voter.map(|v| v.node)))
+            }
+            Err(GroupError::Unavailable(why)) => Err(ReplicaRequestError::Unknown(why)),
         }
     }
 
@@ -216,7 +229,7 @@ impl PartitionReplica {
 }
 
 /// The reply to a write, without item images unless they were requested.
-pub(super) fn wrote(mut answer: WriteAnswer, images: bool) -> PartitionResponse {
+pub(super) fn wrote(mut answer: ItemWriteResponse, images: bool) -> PartitionResponse {
     if !images {
         answer.old = None;
         answer.new = None;

@@ -8,7 +8,7 @@ use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Record, TimestampedEvent};
 use quorate_dynamo_store::{ChangeConsumerId, ChangeSequence, PartitionId};
 
-use crate::model::{StreamView, TableNumber, TableRecord};
+use crate::model::{StreamImageSelection, TableNumber, TableRecord};
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 /// How far back a table can be restored at most, and how long the backup of a deleted one is kept.
@@ -16,7 +16,7 @@ pub(crate) const DAYS_MAX: u64 = 35;
 
 /// The kind of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum BackupKind {
+pub enum TableBackupOrigin {
     /// An on-demand backup, with the name that a user gave it.
     Asked(String),
     /// A continuous backup for PITR, with its retention in days.
@@ -92,16 +92,16 @@ impl BackupChain {
     }
 }
 
-/// A backup. Id in the catalog: [`Backup::id_of`].
+/// A backup. Id in the catalog: [`TableBackupRecord::id_of`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Backup {
+pub struct TableBackupRecord {
     /// The name of the backed-up table.
     pub table_name: String,
     /// The table's record as the backup saved it.
     pub(crate) table: TableRecord,
     pub(crate) tap: ChangeConsumerId,
     /// The kind of backup.
-    pub kind: BackupKind,
+    pub kind: TableBackupOrigin,
     /// The DynamoDB backup's lifecycle state.
     pub state: BackupState,
     /// The backup's point in time; for a continuous backup, the earliest. None until every partition captures changes for it.
@@ -118,19 +118,19 @@ pub struct Backup {
     pub trouble: Option<String>,
 }
 
-impl Backup {
+impl TableBackupRecord {
     /// Creates a backup, and registers it as a consumer of the table's changes. Both records must be written together.
     pub(crate) fn begin(
         name: &str,
         table: &mut TableRecord,
-        kind: BackupKind,
+        kind: TableBackupOrigin,
         now: UnixMillis,
-    ) -> Backup {
-        Backup {
+    ) -> TableBackupRecord {
+        TableBackupRecord {
             table_name: name.to_owned(),
             tap: table
                 .taps
-                .begin_backup(matches!(kind, BackupKind::Continuous(_)), now),
+                .begin_backup(matches!(kind, TableBackupOrigin::Continuous(_)), now),
             table: table.clone(),
             kind,
             state: BackupState::Open,
@@ -149,7 +149,7 @@ impl Backup {
     }
 
     pub(crate) fn id(&self) -> String {
-        Backup::id_of(self.table.number, self.tap)
+        TableBackupRecord::id_of(self.table.number, self.tap)
     }
 
     pub(crate) fn created_at(&self) -> UnixMillis {
@@ -159,14 +159,14 @@ impl Backup {
     pub(crate) fn expires_at(&self) -> Option<UnixMillis> {
         let point_in_time = self
             .point_in_time
-            .filter(|_| self.kind == BackupKind::OfDeleted)?;
+            .filter(|_| self.kind == TableBackupOrigin::OfDeleted)?;
         Some(UnixMillis(point_in_time.0 + DAYS_MAX * DAY_MS))
     }
 
     /// The earliest restorable time, and the latest archived one.
     #[must_use]
     pub fn window(&self, now: UnixMillis) -> (UnixMillis, UnixMillis) {
-        let BackupKind::Continuous(days) = self.kind else {
+        let TableBackupOrigin::Continuous(days) = self.kind else {
             return (self.created_at(), self.created_at());
         };
         let oldest = self.chain.bases.first().map_or(0, |base| base.from.0);
@@ -184,14 +184,14 @@ impl Backup {
     }
 }
 
-impl Record for Backup {
+impl Record for TableBackupRecord {
     const TABLE: &'static str = "dynamodb/backup";
     const VERSION: u32 = 1;
 }
 
 /// A point in time within a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BackupPoint {
+pub struct BackupRestorePoint {
     pub(crate) backup: String,
     pub(crate) table_name: String,
     #[serde(rename = "moment")]
@@ -203,11 +203,11 @@ pub struct BackupPoint {
 
 /// The source of the initial items of a table that is being created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum InitialItemsSource {
+pub enum NewTableDataSource {
     /// The table's initial items are restored from a backup.
     Restore {
         /// The backup to restore the table from, and the point in time within it.
-        from: BackupPoint,
+        from: BackupRestorePoint,
         /// Whether this is a PITR restore, from a continuous backup.
         to_point_in_time: bool,
         /// Why the last attempt to restore the table's items failed. While this is set, the table can be deleted.
@@ -226,8 +226,8 @@ pub enum InitialItemsSource {
 /// The stream and the continuous backup to re-enable on a table after a disaster recovery restore.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingsToReenable {
-    pub(crate) stream: Option<StreamView>,
-    pub(crate) recovery: Option<BackupKind>,
+    pub(crate) stream: Option<StreamImageSelection>,
+    pub(crate) recovery: Option<TableBackupOrigin>,
     /// The time from which the ids of the re-enabled stream and backup derive. It is the same in every restore attempt, as
     /// partitions keep the first ids that they get.
     pub(crate) since: UnixMillis,
@@ -235,11 +235,11 @@ pub struct SettingsToReenable {
 
 impl SettingsToReenable {
     /// Re-enables a table's stream and continuous backup. Returns the backup to write with it.
-    pub(crate) fn begin(&self, name: &str, table: &mut TableRecord) -> Option<Backup> {
+    pub(crate) fn begin(&self, name: &str, table: &mut TableRecord) -> Option<TableBackupRecord> {
         if let Some(view) = self.stream {
             table.taps.begin_stream(view, self.since);
         }
-        Some(Backup::begin(
+        Some(TableBackupRecord::begin(
             name,
             table,
             self.recovery.clone()?,

@@ -9,7 +9,7 @@ use quorate_dynamo_store::{ChangeConsumer, ChangeConsumerId, ChangeConsumers};
 
 /// AWS's `StreamViewType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StreamView {
+pub struct StreamImageSelection {
     /// Whether records have the item's old image.
     pub old: bool,
     /// Whether records have the item's new image.
@@ -22,7 +22,7 @@ pub struct TableStream {
     /// The stream's id within its table, which also encodes its creation time.
     pub tap: ChangeConsumerId,
     /// The item images that the stream's records contain.
-    pub view: StreamView,
+    pub view: StreamImageSelection,
     /// When the stream was disabled.
     pub ended_at: Option<UnixMillis>,
 }
@@ -81,7 +81,7 @@ impl TableChangeConsumers {
     pub(crate) fn begin_kinesis(&mut self, arn: &str, now: UnixMillis) {
         let stream = TableStream {
             tap: self.take_id(now),
-            view: StreamView {
+            view: StreamImageSelection {
                 old: true,
                 new: true,
             },
@@ -122,7 +122,7 @@ impl TableChangeConsumers {
         self.last
     }
 
-    pub(crate) fn begin_stream(&mut self, view: StreamView, now: UnixMillis) {
+    pub(crate) fn begin_stream(&mut self, view: StreamImageSelection, now: UnixMillis) {
         let tap = self.take_id(now);
         self.streams.push(TableStream {
             tap,

@@ -3,11 +3,11 @@
 use quorate_base::UnixMillis;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{IndexNumber, KeyElement, KeyRole, TableRecord};
+use crate::model::{IndexNumber, KeyRole, KeySchemaEntry, TableRecord};
 
 /// Contributor Insights of a table, or of one global index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ContributorInsights {
+pub struct ContributorInsightsSetting {
     pub(crate) index: IndexNumber,
     pub(crate) only_throttled: bool,
     pub(crate) since: UnixMillis,
@@ -15,7 +15,7 @@ pub struct ContributorInsights {
 
 /// One of the four Contributor Insights rankings: by partition key or whole key, and by consumed capacity or throttled requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct ContributorRanking {
+pub struct ContributorRankingKind {
     /// Whether it ranks whole keys, and not partition keys.
     pub has_sort_key: bool,
     /// Whether the ranking counts throttled requests rather than consumed capacity units.
@@ -27,21 +27,21 @@ pub struct ContributorRule {
     /// The rule's name in CloudWatch.
     pub name: String,
     /// The kind of ranking that the rule reports.
-    pub ranking: ContributorRanking,
+    pub ranking: ContributorRankingKind,
     pub(crate) index: IndexNumber,
 }
 
-impl ContributorInsights {
+impl ContributorInsightsSetting {
     pub(crate) fn rankings(
         &self,
-        keys: &[KeyElement],
-    ) -> impl Iterator<Item = ContributorRanking> + use<> {
+        keys: &[KeySchemaEntry],
+    ) -> impl Iterator<Item = ContributorRankingKind> + use<> {
         let is_sorted = keys.iter().any(|key| key.role == KeyRole::Range);
         let only_throttled = self.only_throttled;
         [false, true]
             .into_iter()
             .flat_map(|is_throttled| {
-                [false, true].map(|has_sort_key| ContributorRanking {
+                [false, true].map(|has_sort_key| ContributorRankingKind {
                     has_sort_key,
                     is_throttled,
                 })
@@ -56,7 +56,7 @@ impl TableRecord {
     /// The table and its global indexes: number, index name and key schema.
     pub(crate) fn key_spaces(
         &self,
-    ) -> impl Iterator<Item = (IndexNumber, Option<&str>, &[KeyElement])> {
+    ) -> impl Iterator<Item = (IndexNumber, Option<&str>, &[KeySchemaEntry])> {
         let indexes = self
             .global_indexes
             .iter()
@@ -66,7 +66,7 @@ impl TableRecord {
             .chain(indexes)
     }
 
-    pub(crate) fn insights_of(&self, index: IndexNumber) -> Option<&ContributorInsights> {
+    pub(crate) fn insights_of(&self, index: IndexNumber) -> Option<&ContributorInsightsSetting> {
         self.contributor_insights
             .iter()
             .find(|it| it.index == index)

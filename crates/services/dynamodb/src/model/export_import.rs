@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 use quorate_control::Record;
-use quorate_dynamo_files::{Compression, FileFormat, ItemEncoding};
+use quorate_dynamo_files::{Compression, FileFormat, TypedItemEncoding};
 
-use crate::model::{BackupPoint, TableRecord};
+use crate::model::{BackupRestorePoint, TableRecord};
 
 /// A location in an S3 bucket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,16 +42,16 @@ pub(crate) struct ExportImportJob {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum ExportOrImport {
-    Export(Export),
-    Import(Box<Import>),
+    Export(ExportSettings),
+    Import(Box<ImportSettings>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Export {
+pub(crate) struct ExportSettings {
     /// The backup from which the table is exported, and the point in time. An incremental export has the changes before that time.
-    pub(crate) of: BackupPoint,
+    pub(crate) of: BackupRestorePoint,
     pub(crate) increment: Option<IncrementalExport>,
-    pub(crate) encoding: ItemEncoding,
+    pub(crate) encoding: TypedItemEncoding,
     pub(crate) sse_algorithm: String,
     pub(crate) sse_key: Option<String>,
 }
@@ -74,7 +74,7 @@ impl IncrementalExport {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Import {
+pub(crate) struct ImportSettings {
     pub(crate) table_name: String,
     /// The table's definition, as the import request gave it.
     pub(crate) table: TableRecord,
@@ -82,7 +82,7 @@ pub(crate) struct Import {
     pub(crate) compression: Compression,
     /// The S3 objects that the import's caller may read; none for an administrator, who may read all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) scope: Option<quorate_wire::access::AllowedResources>,
+    pub(crate) scope: Option<quorate_wire::call_permissions::AllowedResources>,
 }
 
 impl ExportImportJob {

@@ -7,19 +7,20 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Arn, RegionName, UnixMillis};
 
 use crate::model::{
-    AttributeDefinition, Billing, GlobalIndex, IndexBackfillMethod, IndexNumber, IndexStatus,
-    StreamView, TableClass, TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,
+    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillMethod, IndexNumber, IndexStatus,
+    StreamImageSelection, TableBillingMode, TableClass, TableRecord, TableStatus,
+    ThroughputSettings, TtlSetting, TtlStatus,
 };
 
 /// The table settings that all regions of a global table share.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct GlobalTableSettings {
-    indexes: Vec<GlobalIndex>,
+    indexes: Vec<GlobalSecondaryIndexSpec>,
     attributes: Vec<AttributeDefinition>,
-    throughput: Throughput,
+    throughput: ThroughputSettings,
     ttl_attribute: Option<String>,
     sse_key_arn: Option<String>,
-    stream: Option<StreamView>,
+    stream: Option<StreamImageSelection>,
 }
 
 /// A global table replica's requested overrides of read throughput.
@@ -48,7 +49,7 @@ impl GlobalTableSettings {
             .filter(|index| index.status != IndexStatus::Deleting);
         GlobalTableSettings {
             indexes: staying
-                .map(|index| GlobalIndex {
+                .map(|index| GlobalSecondaryIndexSpec {
                     status: IndexStatus::Creating,
                     backfilling: false,
                     fill: IndexBackfillMethod::Logged,
@@ -73,9 +74,9 @@ impl GlobalTableSettings {
             .chain([&mut self.throughput]);
         all.filter(|throughput| throughput.write > 0)
             .for_each(|throughput| {
-                *throughput = Throughput {
+                *throughput = ThroughputSettings {
                     write: 1,
-                    ..Throughput::default()
+                    ..ThroughputSettings::default()
                 }
             });
         self
@@ -86,8 +87,8 @@ impl GlobalTableSettings {
     pub(super) fn apply(&self, table: &mut TableRecord, region: &RegionName, now: UnixMillis) {
         self.apply_indexes(table);
         share_throughput(&self.throughput, &mut table.throughput);
-        if table.billing == Billing::Provisioned && self.throughput.write == 0 {
-            (table.billing, table.on_demand_since) = (Billing::PayPerRequest, Some(now));
+        if table.billing == TableBillingMode::Provisioned && self.throughput.write == 0 {
+            (table.billing, table.on_demand_since) = (TableBillingMode::PayPerRequest, Some(now));
         }
         let switch = match (&self.ttl_attribute, table.requested_ttl()) {
             (Some(wanted), has) if has != Some(wanted) => {
@@ -97,7 +98,7 @@ impl GlobalTableSettings {
             _ => None,
         };
         if let Some((attribute, status)) = switch {
-            table.ttl = Some(TimeToLive {
+            table.ttl = Some(TtlSetting {
                 attribute,
                 status,
                 changed_at: now,
@@ -126,7 +127,7 @@ impl GlobalTableSettings {
         }
     }
 
-    fn definitions(&self, index: &GlobalIndex) -> Vec<AttributeDefinition> {
+    fn definitions(&self, index: &GlobalSecondaryIndexSpec) -> Vec<AttributeDefinition> {
         self.attributes
             .iter()
             .filter(|defined| index.keys.iter().any(|key| key.name == defined.name))
@@ -164,7 +165,7 @@ impl GlobalTableSettings {
                 table.last_index.0.checked_add(1),
             ) {
                 table.last_index = IndexNumber(number);
-                table.global_indexes.push(GlobalIndex {
+                table.global_indexes.push(GlobalSecondaryIndexSpec {
                     number: table.last_index,
                     fill: IndexBackfillMethod::AwaitsSeeds,
                     ..wanted.clone()
@@ -182,18 +183,18 @@ impl GlobalTableSettings {
 
 /// Copies the throughput settings that replicas share. Provisioned units are each replica's own: its region's auto scaling sets
 /// them.
-fn share_throughput(from: &Throughput, to: &mut Throughput) {
+fn share_throughput(from: &ThroughputSettings, to: &mut ThroughputSettings) {
     if from.write > 0 && to.write > 0 {
         return;
     }
-    *to = Throughput {
+    *to = ThroughputSettings {
         on_demand_read_max: to.on_demand_read_max,
         ..from.clone()
     };
 }
 
 impl ReadThroughputOverrides {
-    fn apply(self, throughput: &mut Throughput) {
+    fn apply(self, throughput: &mut ThroughputSettings) {
         if let Some(units) = self.provisioned.filter(|_| throughput.write > 0) {
             throughput.read = units.max(1).unsigned_abs();
         }

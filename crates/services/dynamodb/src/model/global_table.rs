@@ -9,7 +9,7 @@ use quorate_dynamo_global::{RegionalReplica, RegionalReplicas, ReplicaLifecycle,
 use quorate_dynamo_store::RegionalReplicaId;
 
 use crate::model::global_settings::{GlobalTableSettings, ReplicaOverrides};
-use crate::model::{DAY_MS, InitialItemsSource, TableRecord, TableStatus};
+use crate::model::{DAY_MS, NewTableDataSource, TableRecord, TableStatus};
 
 /// A setting's version, for last-writer-wins between regions. A change is always newer than the value that it replaced in its own
 /// region.
@@ -30,7 +30,7 @@ impl SettingVersion {
 
 /// The settings with which a global table's regional replica was requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct GlobalReplicaOptions {
+struct RequestedReplicaSettings {
     /// The replica from which this one was added; none for the original table.
     source: Option<RegionalReplicaId>,
     since: UnixMillis,
@@ -45,7 +45,7 @@ pub struct GlobalTableState {
     pub(crate) group: TableMembership,
     edition: SettingVersion,
     settings: GlobalTableSettings,
-    terms: BTreeMap<RegionalReplicaId, GlobalReplicaOptions>,
+    terms: BTreeMap<RegionalReplicaId, RequestedReplicaSettings>,
     /// The version of this regional replica's setting overrides that was last applied to its table. The table may have been changed
     /// directly since.
     applied: SettingVersion,
@@ -64,7 +64,7 @@ impl GlobalTableState {
     ) -> GlobalTableState {
         let members =
             RegionalReplicas::from([(own, RegionalReplica::new(region, ReplicaLifecycle::Active))]);
-        let terms = GlobalReplicaOptions {
+        let terms = RequestedReplicaSettings {
             source: None,
             since: table.created_at,
             edition: SettingVersion::default(),
@@ -96,7 +96,7 @@ impl GlobalTableState {
         self.group.members.insert(id, member);
         self.terms.insert(
             id,
-            GlobalReplicaOptions {
+            RequestedReplicaSettings {
                 source: Some(own),
                 since: now,
                 edition: SettingVersion::default().next(own, now),
@@ -241,7 +241,7 @@ impl TableRecord {
         let mut table = TableRecord {
             global_indexes: Vec::new(),
             sse_key_arn: None,
-            ..self.copy(InitialItemsSource::Replica, now)
+            ..self.copy(NewTableDataSource::Replica, now)
         };
         table.prune_attributes();
         global.apply(&mut table, now);

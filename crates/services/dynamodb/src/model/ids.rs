@@ -52,14 +52,14 @@ impl fmt::Display for PartitionNumber {
 /// The counters of the last allocated table and partition numbers. Every transaction that allocates one rewrites this single
 /// catalog record, whose id is `numbers`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct IdCounter {
+pub struct TableNumberCounters {
     /// The last table number that was allocated.
     pub table: u64,
     /// The last partition number that was allocated.
     pub partition: u64,
 }
 
-impl IdCounter {
+impl TableNumberCounters {
     /// The id of the counters' catalog record.
     pub const ID: &'static str = "numbers";
 
@@ -76,7 +76,7 @@ impl IdCounter {
     }
 }
 
-impl Record for IdCounter {
+impl Record for TableNumberCounters {
     const TABLE: &'static str = "dynamodb/counter";
     const VERSION: u32 = 1;
 }

@@ -16,23 +16,27 @@ mod table;
 
 pub(crate) use backup::{ArchivedLogEnd, BackupChain, BaseBackup, DAY_MS, DAYS_MAX};
 pub use backup::{
-    Backup, BackupKind, BackupPoint, BackupState, FailedRestore, InitialItemsSource,
-    SettingsToReenable,
+    BackupRestorePoint, BackupState, FailedRestore, NewTableDataSource, SettingsToReenable,
+    TableBackupOrigin, TableBackupRecord,
 };
-pub use change_consumers::{StreamView, TableChangeConsumers, TableStream};
-pub use contributor_insights::{ContributorInsights, ContributorRanking, ContributorRule};
+pub use change_consumers::{StreamImageSelection, TableChangeConsumers, TableStream};
+pub use contributor_insights::{
+    ContributorInsightsSetting, ContributorRankingKind, ContributorRule,
+};
 pub(crate) use deleted_table::{deleted_id, is_deleted, name_of};
 pub(crate) use export_import::{
-    Export, ExportImportJob, ExportImportTotals, ExportOrImport, Import, IncrementalExport,
-    S3Location,
+    ExportImportJob, ExportImportTotals, ExportOrImport, ExportSettings, ImportSettings,
+    IncrementalExport, S3Location,
 };
 pub(crate) use global_settings::{ReadThroughputOverrides, ReplicaOverrides};
 pub use global_table::GlobalTableState;
-pub use ids::{IdCounter, IndexNumber, PartitionNumber, TableNumber};
+pub use ids::{IndexNumber, PartitionNumber, TableNumber, TableNumberCounters};
 pub use partition::{HashRange, PartitionRecord, PartitionState};
-pub use replica_moves::{DataFolderId, NodeDataFolder, ReplicaMove, ReplicaMoveStage, ReplicaRole};
+pub use replica_moves::{
+    DataFolderId, NodeDataFolderRecord, ReplicaMembershipRole, ReplicaMove, ReplicaMoveStage,
+};
 pub use table::{
-    AttributeDefinition, Billing, GlobalIndex, IndexBackfillMethod, IndexStatus, KeyElement,
-    KeyRole, LocalIndex, Projection, TableClass, TableRecord, TableStatus, Throughput, TimeToLive,
-    TtlStatus,
+    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillMethod, IndexStatus, KeyRole,
+    KeySchemaEntry, LocalSecondaryIndexSpec, Projection, TableBillingMode, TableClass, TableRecord,
+    TableStatus, ThroughputSettings, TtlSetting, TtlStatus,
 };

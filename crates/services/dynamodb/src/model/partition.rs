@@ -8,7 +8,9 @@ use quorate_base::NodeId;
 use quorate_control::Record;
 
 use crate::model::ids::{IndexNumber, PartitionNumber, TableNumber};
-use crate::model::replica_moves::{DataFolderId, ReplicaMove, ReplicaMoveStage, ReplicaRole};
+use crate::model::replica_moves::{
+    DataFolderId, ReplicaMembershipRole, ReplicaMove, ReplicaMoveStage,
+};
 
 /// Hash positions from `first` to `last`, both included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -171,22 +173,22 @@ impl PartitionRecord {
 
     /// The role that this node's replica has in the partition's Raft group, given that the node's data folder has the id `home`.
     #[must_use]
-    pub fn role_of(&self, node: &NodeId, home: DataFolderId) -> ReplicaRole {
+    pub fn role_of(&self, node: &NodeId, home: DataFolderId) -> ReplicaMembershipRole {
         if let Some(moving) = self.moving.as_ref().filter(|m| m.joins == *node) {
             let now = moving.stage == ReplicaMoveStage::Joining && moving.home == home;
             return if now {
-                ReplicaRole::Joins
+                ReplicaMembershipRole::Joins
             } else {
-                ReplicaRole::Waits
+                ReplicaMembershipRole::Waits
             };
         }
         if !self.replicas.contains(node) {
-            return ReplicaRole::None;
+            return ReplicaMembershipRole::None;
         }
         match self.homes.get(node) {
-            Some(known) if *known != home => ReplicaRole::Waits,
-            _ if self.joined.contains(node) => ReplicaRole::Joins,
-            _ => ReplicaRole::Founds,
+            Some(known) if *known != home => ReplicaMembershipRole::Waits,
+            _ if self.joined.contains(node) => ReplicaMembershipRole::Joins,
+            _ => ReplicaMembershipRole::Founds,
         }
     }
 

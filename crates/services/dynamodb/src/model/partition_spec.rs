@@ -1,7 +1,7 @@
 //! Converts catalog records to the store's specification of a partition.
 
 use quorate_dynamo_store::{
-    GlobalIndex, HashRange, IndexProjection, LocalIndex, PartitionKind, PartitionSpec,
+    GlobalIndex, HashRange, IndexProjection, LocalIndex, PartitionOwnerKind, PartitionSpec,
     StoredTableId,
 };
 
@@ -28,7 +28,7 @@ pub(crate) fn spec_of(table: &TableRecord, partition: &PartitionRecord) -> Optio
             local_indexes: local_indexes(table),
             global_indexes: fed_indexes(table),
             ttl_attribute: ttl_attribute(table),
-            kind: PartitionKind::Base,
+            kind: PartitionOwnerKind::Base,
         });
     }
     let index = table
@@ -42,7 +42,7 @@ pub(crate) fn spec_of(table: &TableRecord, partition: &PartitionRecord) -> Optio
         local_indexes: Vec::new(),
         global_indexes: Vec::new(),
         ttl_attribute: None,
-        kind: PartitionKind::IndexOf {
+        kind: PartitionOwnerKind::IndexOf {
             base: table.schema(),
         },
     })

@@ -2,7 +2,7 @@
 
 use quorate_dynamo_lang::KeySchema;
 
-use crate::model::table::{KeyElement, KeyRole, TableRecord};
+use crate::model::table::{KeyRole, KeySchemaEntry, TableRecord};
 
 impl TableRecord {
     /// The table's own keys.
@@ -13,7 +13,7 @@ impl TableRecord {
 
     /// The key schema of these key elements, with the attribute types that the table defines.
     #[must_use]
-    pub fn schema_of(&self, keys: &[KeyElement]) -> KeySchema {
+    pub fn schema_of(&self, keys: &[KeySchemaEntry]) -> KeySchema {
         let of_role = |role: KeyRole| {
             keys.iter()
                 .filter(|key| key.role == role)

@@ -8,9 +8,9 @@ use quorate_base::UnixMillis;
 use quorate_control::{Record, StoredRecord, Txn};
 use quorate_dynamo_lang::ScalarType;
 
-use crate::model::contributor_insights::ContributorInsights;
-use crate::model::ids::{IdCounter, IndexNumber, TableNumber};
-use crate::model::{GlobalTableState, InitialItemsSource, TableChangeConsumers};
+use crate::model::contributor_insights::ContributorInsightsSetting;
+use crate::model::ids::{IndexNumber, TableNumber, TableNumberCounters};
+use crate::model::{GlobalTableState, NewTableDataSource, TableChangeConsumers};
 
 /// AWS's `TableStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,7 +77,7 @@ pub enum KeyRole {
 
 /// One element of a key schema.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeyElement {
+pub struct KeySchemaEntry {
     /// The attribute's name.
     pub name: String,
     /// Whether it is part of the partition key or of the sort key.
@@ -97,26 +97,26 @@ pub enum Projection {
 
 /// A local secondary index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LocalIndex {
+pub struct LocalSecondaryIndexSpec {
     /// The LSI's number within its table.
     pub number: IndexNumber,
     /// The LSI's name.
     pub name: String,
     /// The table's partition key and another sort key.
-    pub keys: Vec<KeyElement>,
+    pub keys: Vec<KeySchemaEntry>,
     /// The attributes that the LSI projects.
     pub projection: Projection,
 }
 
 /// A global secondary index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GlobalIndex {
+pub struct GlobalSecondaryIndexSpec {
     /// The GSI's number within its table.
     pub number: IndexNumber,
     /// The GSI's name.
     pub name: String,
     /// The key schema: up to four partition key and four sort key attributes.
-    pub keys: Vec<KeyElement>,
+    pub keys: Vec<KeySchemaEntry>,
     /// The attributes that the GSI projects.
     pub projection: Projection,
     /// The GSI's status.
@@ -127,12 +127,12 @@ pub struct GlobalIndex {
     #[serde(default, skip_serializing_if = "IndexBackfillMethod::is_logged")]
     pub fill: IndexBackfillMethod,
     /// The GSI's provisioned, maximum on-demand and warm throughput.
-    pub throughput: Throughput,
+    pub throughput: ThroughputSettings,
 }
 
 /// AWS's `BillingMode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Billing {
+pub enum TableBillingMode {
     /// The table has provisioned capacity units, and Quorate enforces them.
     Provisioned,
     /// On-demand billing.
@@ -141,7 +141,7 @@ pub enum Billing {
 
 /// Throughput settings of a table or of a global index. Units a second.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Throughput {
+pub struct ThroughputSettings {
     /// Provisioned read units; 0 when billing is on demand.
     pub read: u64,
     /// Provisioned write units; 0 when billing is on demand.
@@ -186,7 +186,7 @@ pub enum TtlStatus {
 
 /// A table's TTL setting.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TimeToLive {
+pub struct TtlSetting {
     /// The TTL attribute, which holds a time in Unix seconds.
     pub attribute: String,
     /// Whether TTL is enabled, or is being switched.
@@ -209,19 +209,19 @@ pub struct TableRecord {
     /// The definitions of all attributes that the table or one of its indexes uses as a key.
     pub attributes: Vec<AttributeDefinition>,
     /// The table's primary key schema.
-    pub keys: Vec<KeyElement>,
+    pub keys: Vec<KeySchemaEntry>,
     /// Its local indexes.
-    pub local_indexes: Vec<LocalIndex>,
+    pub local_indexes: Vec<LocalSecondaryIndexSpec>,
     /// The table's global secondary indexes.
-    pub global_indexes: Vec<GlobalIndex>,
+    pub global_indexes: Vec<GlobalSecondaryIndexSpec>,
     /// The last number given to an index of this table.
     pub last_index: IndexNumber,
     /// The table's billing mode.
-    pub billing: Billing,
+    pub billing: TableBillingMode,
     /// When the table last switched to on-demand billing.
     pub on_demand_since: Option<UnixMillis>,
     /// The table's throughput settings.
-    pub throughput: Throughput,
+    pub throughput: ThroughputSettings,
     /// The table's class.
     pub class: TableClass,
     /// When the table's class was last changed.
@@ -234,7 +234,7 @@ pub struct TableRecord {
     /// Its tags.
     pub tags: BTreeMap<String, String>,
     /// Its TTL setting, if TTL was ever enabled.
-    pub ttl: Option<TimeToLive>,
+    pub ttl: Option<TtlSetting>,
     /// Its resource policy, if it has one.
     pub resource_policy: Option<String>,
     /// How often the resource policy was set or removed; AWS's `RevisionId`.
@@ -245,13 +245,13 @@ pub struct TableRecord {
     pub former_key_regions: Vec<quorate_base::RegionName>,
     /// The table and the global indexes that have Contributor Insights.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub contributor_insights: Vec<ContributorInsights>,
+    pub contributor_insights: Vec<ContributorInsightsSetting>,
     /// The consumers of the table's changes: its streams and its backups.
     #[serde(default, skip_serializing_if = "TableChangeConsumers::is_unused")]
     pub taps: TableChangeConsumers,
     /// The source of the table's initial items, while they are being loaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub filling: Option<InitialItemsSource>,
+    pub filling: Option<NewTableDataSource>,
     /// The table's global table state, while it has replicas in other regions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub global: Option<Box<GlobalTableState>>,
@@ -260,12 +260,12 @@ pub struct TableRecord {
 impl TableRecord {
     /// The global index with this name.
     #[must_use]
-    pub fn global_index(&self, name: &str) -> Option<&GlobalIndex> {
+    pub fn global_index(&self, name: &str) -> Option<&GlobalSecondaryIndexSpec> {
         self.global_indexes.iter().find(|index| index.name == name)
     }
 
     /// The GSIs that are being added by bulk load, bypassing the Raft logs.
-    pub(crate) fn unlogged_indexes(&self) -> impl Iterator<Item = &GlobalIndex> {
+    pub(crate) fn unlogged_indexes(&self) -> impl Iterator<Item = &GlobalSecondaryIndexSpec> {
         let serves = matches!(self.status, TableStatus::Active | TableStatus::Updating);
         self.global_indexes.iter().filter(move |index| {
             serves && index.status == IndexStatus::Creating && !index.fill.is_logged()
@@ -273,7 +273,7 @@ impl TableRecord {
     }
 
     /// The GSIs that await their bulk load. The table's partitions keep their updates queued meanwhile.
-    pub(crate) fn awaiting_seeds(&self) -> impl Iterator<Item = &GlobalIndex> {
+    pub(crate) fn awaiting_seeds(&self) -> impl Iterator<Item = &GlobalSecondaryIndexSpec> {
         self.unlogged_indexes()
             .filter(|index| index.fill == IndexBackfillMethod::AwaitsSeeds)
     }
@@ -292,7 +292,7 @@ impl TableRecord {
 
     /// A new table with the same schema and settings, except those that AWS never copies to a restored table or a global table
     /// replica.
-    pub(crate) fn copy(&self, filling: InitialItemsSource, now: UnixMillis) -> TableRecord {
+    pub(crate) fn copy(&self, filling: NewTableDataSource, now: UnixMillis) -> TableRecord {
         TableRecord {
             table_id: quorate_base::new_uuid(),
             status: TableStatus::Creating,
@@ -316,7 +316,7 @@ impl TableRecord {
     pub(crate) fn insertion(
         &mut self,
         name: &str,
-        read: Option<&StoredRecord<IdCounter>>,
+        read: Option<&StoredRecord<TableNumberCounters>>,
         with: impl FnOnce(&TableRecord) -> Txn,
     ) -> Txn {
         let mut counter = read.map(|r| r.record.clone()).unwrap_or_default();
@@ -324,7 +324,7 @@ impl TableRecord {
         let txn = with(self).insert(name, self);
         match read {
             Some(read) => txn.replace(read, &counter),
-            None => txn.insert(IdCounter::ID, &counter),
+            None => txn.insert(TableNumberCounters::ID, &counter),
         }
     }
 

@@ -1,11 +1,11 @@
 //! Queries the state of the change logs of all of a table's partitions.
 
 use quorate_base::UnixMillis;
-use quorate_dynamo_store::ChangeLogExtent;
+use quorate_dynamo_store::ChangeLogSnapshot;
 
-use crate::messages::{ChangeLogOp, PartitionOp, PartitionResponse};
+use crate::messages::{ChangeLogRequest, PartitionOp, PartitionResponse};
 use crate::model::TableRecord;
-use crate::routing::{PartitionAddress, PartitionClient, RouteError};
+use crate::routing::{PartitionAddress, PartitionCallError, PartitionClient};
 
 impl PartitionClient {
     /// Sends every partition the table's list of streams and backups, and returns each partition's hash range and change log
@@ -18,11 +18,11 @@ impl PartitionClient {
         name: &str,
         table: &TableRecord,
         seal_ms: Option<u64>,
-    ) -> Result<Vec<ChangeLogExtent>, RouteError> {
+    ) -> Result<Vec<ChangeLogSnapshot>, PartitionCallError> {
         let mut extents = Vec::new();
         let mut next = Some(0);
         while let Some(position) = next {
-            let op = PartitionOp::Changes(ChangeLogOp::Extent {
+            let op = PartitionOp::Changes(ChangeLogRequest::Extent {
                 position,
                 taps: table.taps.for_partitions(),
                 seal_ms,
@@ -31,7 +31,7 @@ impl PartitionClient {
                 .send_idempotent(&PartitionAddress::within(name, table, position), op)
                 .await?
             else {
-                return Err(RouteError::unexpected());
+                return Err(PartitionCallError::unexpected());
             };
             next = extent.range.last.checked_add(1);
             extents.push(*extent);
@@ -44,17 +44,17 @@ impl PartitionClient {
         &self,
         name: &str,
         table: &TableRecord,
-    ) -> Result<bool, RouteError> {
+    ) -> Result<bool, PartitionCallError> {
         for extent in self.extents(name, table, None).await? {
             let first = extent.range.first;
-            let op = PartitionOp::Changes(ChangeLogOp::Copy(first.to_be_bytes().to_vec()));
+            let op = PartitionOp::Changes(ChangeLogRequest::Copy(first.to_be_bytes().to_vec()));
             match self
                 .send_idempotent(&PartitionAddress::within(name, table, first), op)
                 .await?
             {
                 PartitionResponse::Copied(items, _) if items.is_empty() => {}
                 PartitionResponse::Copied(..) => return Ok(false),
-                _ => return Err(RouteError::unexpected()),
+                _ => return Err(PartitionCallError::unexpected()),
             }
         }
         Ok(true)
@@ -66,7 +66,7 @@ impl PartitionClient {
         &self,
         name: &str,
         table: &TableRecord,
-    ) -> Result<UnixMillis, RouteError> {
+    ) -> Result<UnixMillis, PartitionCallError> {
         let extents = self.extents(name, table, Some(0)).await?;
         let point_in_time = extents
             .iter()

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use quorate_dynamo_store::WriteAnswer;
+use quorate_dynamo_store::ItemWriteResponse;
 
 use crate::messages::{PartitionOp, PartitionRequest, PartitionResponse};
 use crate::model::{IndexNumber, PartitionNumber};
@@ -91,7 +91,7 @@ impl PartitionClient {
     }
 
     /// Records a transaction's write as recent, so that eventually consistent reads of it go to the leader for a while.
-    pub(crate) fn note_written(&self, to: &TableHashPosition, answer: &WriteAnswer) {
+    pub(crate) fn note_written(&self, to: &TableHashPosition, answer: &ItemWriteResponse) {
         if let Ok(Some(table)) = self.table(&to.table)
             && let Some(route) = table.at(to.index, to.position)
         {
@@ -99,7 +99,7 @@ impl PartitionClient {
         }
     }
 
-    fn note(&self, partition: PartitionNumber, position: u64, answer: &WriteAnswer) {
+    fn note(&self, partition: PartitionNumber, position: u64, answer: &ItemWriteResponse) {
         let EventualReadRouter::Near(recent) = &self.eventual else {
             return;
         };

@@ -12,5 +12,5 @@ mod unresponsive_nodes;
 
 pub use eventual_reads::EventualReadPolicy;
 pub(crate) use partition_client::{PartitionAddress, TableHashPosition};
-pub use partition_client::{PartitionClient, RouteError};
+pub use partition_client::{PartitionCallError, PartitionClient};
 pub use routes::{PartitionRoute, ReplicaAddress, RoutingTable, TableRoute};

@@ -10,7 +10,8 @@ use quorate_control::CatalogError;
 use quorate_region::transport::{RpcClient, RpcError};
 
 use crate::messages::{
-    PARTITION, PartitionOp, PartitionRequest, PartitionResponse, ReadConsistency, ReplicaRefusal,
+    PARTITION, PartitionOp, PartitionRequest, PartitionResponse, ReadConsistency,
+    ReplicaRequestError,
 };
 use crate::model::{IndexNumber, PartitionNumber, TableNumber, TableRecord};
 use crate::routing::eventual_reads::EventualReadRouter;
@@ -34,7 +35,7 @@ const ELECTION_PAUSE: Duration = Duration::from_millis(25);
 
 /// Why a partition did not answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum RouteError {
+pub enum PartitionCallError {
     /// The table, index or partition that the request addresses does not exist.
     #[error("the partition is gone")]
     Gone,
@@ -55,9 +56,9 @@ pub enum RouteError {
     Catalog(#[from] CatalogError),
 }
 
-impl RouteError {
-    pub(crate) fn unexpected() -> RouteError {
-        RouteError::Unknown(String::from(
+impl PartitionCallError {
+    pub(crate) fn unexpected() -> PartitionCallError {
+        PartitionCallError::Unknown(String::from(
             "a partition's answer does not match the request",
         ))
     }
@@ -127,22 +128,22 @@ impl PartitionClient {
         &self,
         name: &str,
         number: TableNumber,
-    ) -> Result<Arc<TableRoute>, RouteError> {
+    ) -> Result<Arc<TableRoute>, PartitionCallError> {
         let route = self
             .routes
             .table(name)?
             .filter(|route| route.table.record.number == number);
-        route.ok_or(RouteError::Gone)
+        route.ok_or(PartitionCallError::Gone)
     }
 
     /// The node that currently claims to lead a table's first partition.
     ///
     /// # Errors
     /// `Gone` when there is no such table, `Catalog` when its records cannot be read.
-    pub async fn leader_of(&self, table: &str) -> Result<Option<NodeId>, RouteError> {
-        let table = self.routes.table(table)?.ok_or(RouteError::Gone)?;
+    pub async fn leader_of(&self, table: &str) -> Result<Option<NodeId>, PartitionCallError> {
+        let table = self.routes.table(table)?.ok_or(PartitionCallError::Gone)?;
         let route = table.all(IndexNumber::TABLE).first();
-        let route = route.ok_or(RouteError::Gone)?;
+        let route = route.ok_or(PartitionCallError::Gone)?;
         Ok(self.leader_among(route, None).await)
     }
 
@@ -152,7 +153,7 @@ impl PartitionClient {
         to: &PartitionAddress,
         freshness: ReadConsistency,
         op: PartitionOp,
-    ) -> Result<PartitionResponse, RouteError> {
+    ) -> Result<PartitionResponse, PartitionCallError> {
         match freshness {
             ReadConsistency::Strong => self.lead(to, op, true).await,
             ReadConsistency::Eventual => self.any(to, op).await,
@@ -164,7 +165,7 @@ impl PartitionClient {
         &self,
         to: &PartitionAddress,
         op: PartitionOp,
-    ) -> Result<PartitionResponse, RouteError> {
+    ) -> Result<PartitionResponse, PartitionCallError> {
         self.lead(to, op, false).await
     }
 
@@ -173,7 +174,7 @@ impl PartitionClient {
         &self,
         to: &PartitionAddress,
         op: PartitionOp,
-    ) -> Result<PartitionResponse, RouteError> {
+    ) -> Result<PartitionResponse, PartitionCallError> {
         self.lead(to, op, true).await
     }
 
@@ -182,7 +183,7 @@ impl PartitionClient {
         to: &PartitionAddress,
         op: PartitionOp,
         repeatable: bool,
-    ) -> Result<PartitionResponse, RouteError> {
+    ) -> Result<PartitionResponse, PartitionCallError> {
         let deadline = Instant::now() + LEADER_WAIT;
         let patience = if repeatable {
             READ_TIMEOUT
@@ -198,7 +199,7 @@ impl PartitionClient {
             let at = route.believed_leader();
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
-                return Err(RouteError::Unavailable(why));
+                return Err(PartitionCallError::Unavailable(why));
             }
             if !route.replicas.is_empty() {
                 let question = PartitionRequest {
@@ -213,27 +214,27 @@ impl PartitionClient {
                         self.note_answer(route.number, to, &answer);
                         return Ok(answer);
                     }
-                    Ok(Err(ReplicaRefusal::Elsewhere))
+                    Ok(Err(ReplicaRequestError::Elsewhere))
                         if matches!(op, PartitionOp::Scan { .. }) =>
                     {
                         route.presume_next_leader(at);
-                        return Err(RouteError::Moved);
+                        return Err(PartitionCallError::Moved);
                     }
                     // Every replica says that the keys are elsewhere. These GSI updates were grouped before the index partition
                     // split, so their sender must regroup them.
-                    Ok(Err(ReplicaRefusal::Elsewhere))
+                    Ok(Err(ReplicaRequestError::Elsewhere))
                         if matches!(op, PartitionOp::Index { .. })
                             && elsewhere >= route.replicas.len() =>
                     {
-                        return Err(RouteError::Moved);
+                        return Err(PartitionCallError::Moved);
                     }
                     Ok(Err(refusal)) => {
-                        elsewhere += usize::from(matches!(refusal, ReplicaRefusal::Elsewhere));
+                        elsewhere += usize::from(matches!(refusal, ReplicaRequestError::Elsewhere));
                         why = note_refusal(&route, at, refusal, repeatable)?;
                     }
                     Err(RpcError::NoAnswer { why, .. }) if !repeatable => {
                         route.presume_next_leader(at);
-                        return Err(RouteError::Unknown(why));
+                        return Err(PartitionCallError::Unknown(why));
                     }
                     Err(e) => {
                         route.presume_next_leader(at);
@@ -253,7 +254,7 @@ impl PartitionClient {
         &self,
         to: &PartitionAddress,
         op: PartitionOp,
-    ) -> Result<PartitionResponse, RouteError> {
+    ) -> Result<PartitionResponse, PartitionCallError> {
         let deadline = Instant::now() + LEADER_WAIT;
         let mut op = op;
         let mut why = String::from("no replica is registered");
@@ -275,21 +276,21 @@ impl PartitionClient {
                 op = question.op;
                 match answer {
                     Ok(Ok(answer)) => return Ok(answer),
-                    Ok(Err(ReplicaRefusal::Invalid(words))) => {
-                        return Err(RouteError::Invalid(words));
+                    Ok(Err(ReplicaRequestError::Invalid(words))) => {
+                        return Err(PartitionCallError::Invalid(words));
                     }
                     Ok(Err(refusal)) => {
-                        moved |= matches!(refusal, ReplicaRefusal::Elsewhere);
+                        moved |= matches!(refusal, ReplicaRequestError::Elsewhere);
                         why = format!("{refusal:?}");
                     }
                     Err(e) => why = e.to_string(),
                 }
             }
             if moved && matches!(op, PartitionOp::Scan { .. }) {
-                return Err(RouteError::Moved);
+                return Err(PartitionCallError::Moved);
             }
             if Instant::now() >= deadline {
-                return Err(RouteError::Unavailable(why));
+                return Err(PartitionCallError::Unavailable(why));
             }
             tokio::time::sleep(ELECTION_PAUSE).await;
         }
@@ -300,7 +301,7 @@ impl PartitionClient {
         target: &ReplicaAddress,
         question: &PartitionRequest,
         timeout: Duration,
-    ) -> Result<Result<PartitionResponse, ReplicaRefusal>, RpcError> {
+    ) -> Result<Result<PartitionResponse, ReplicaRequestError>, RpcError> {
         let called = self
             .caller
             .call(&target.node, target.address, PARTITION, question, timeout);
@@ -317,7 +318,7 @@ impl PartitionClient {
         at: usize,
         question: &PartitionRequest,
         timeout: Duration,
-    ) -> Result<Result<PartitionResponse, ReplicaRefusal>, RpcError> {
+    ) -> Result<Result<PartitionResponse, ReplicaRequestError>, RpcError> {
         let target = &route.replicas[at];
         tokio::select! {
             biased;
@@ -365,7 +366,7 @@ impl PartitionClient {
         None
     }
 
-    fn find(&self, to: &PartitionAddress) -> Result<Arc<PartitionRoute>, RouteError> {
+    fn find(&self, to: &PartitionAddress) -> Result<Arc<PartitionRoute>, PartitionCallError> {
         let route = match to {
             PartitionAddress::Within(name, number, position) => self
                 .numbered(name, *number)?
@@ -377,11 +378,11 @@ impl PartitionClient {
                 index,
                 position,
             }) => {
-                let table = self.routes.table(table)?.ok_or(RouteError::Gone)?;
+                let table = self.routes.table(table)?.ok_or(PartitionCallError::Gone)?;
                 table.at(*index, *position).cloned()
             }
         };
-        route.ok_or(RouteError::Gone)
+        route.ok_or(PartitionCallError::Gone)
     }
 }
 
@@ -389,28 +390,28 @@ impl PartitionClient {
 fn note_refusal(
     route: &PartitionRoute,
     tried: usize,
-    refusal: ReplicaRefusal,
+    refusal: ReplicaRequestError,
     repeatable: bool,
-) -> Result<String, RouteError> {
+) -> Result<String, PartitionCallError> {
     match refusal {
-        ReplicaRefusal::NotLeader(Some(node)) if route.replicas[tried].node != node => {
+        ReplicaRequestError::NotLeader(Some(node)) if route.replicas[tried].node != node => {
             route.cache_leader(&node);
             Ok(format!("{node} is reported as the leader"))
         }
-        ReplicaRefusal::NotLeader(_) => {
+        ReplicaRequestError::NotLeader(_) => {
             route.presume_next_leader(tried);
             Ok(String::from("no replica leads"))
         }
-        ReplicaRefusal::Invalid(words) => Err(RouteError::Invalid(words)),
-        ReplicaRefusal::Elsewhere => {
+        ReplicaRequestError::Invalid(words) => Err(PartitionCallError::Invalid(words)),
+        ReplicaRequestError::Elsewhere => {
             route.presume_next_leader(tried);
             Ok(String::from("the partition is being moved"))
         }
-        ReplicaRefusal::Unavailable(why) => {
+        ReplicaRequestError::Unavailable(why) => {
             route.presume_next_leader(tried);
             Ok(why)
         }
-        ReplicaRefusal::Unknown(why) if repeatable => Ok(why),
-        ReplicaRefusal::Unknown(why) => Err(RouteError::Unknown(why)),
+        ReplicaRequestError::Unknown(why) if repeatable => Ok(why),
+        ReplicaRequestError::Unknown(why) => Err(PartitionCallError::Unknown(why)),
     }
 }

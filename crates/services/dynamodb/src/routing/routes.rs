@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, RwLock};
 
 use quorate_base::{NodeId, Revision};
-use quorate_control::{CatalogError, CatalogTableCache, NodeRecord, StoredRecord, View};
-use quorate_wire::access::{Policy, PolicyKind};
+use quorate_control::{CatalogError, DecodedTableCache, NodeRecord, StoredRecord, View};
+use quorate_wire::call_permissions::{Policy, PolicyKind};
 
 use crate::model::{HashRange, IndexNumber, PartitionNumber, PartitionRecord, TableRecord};
 
@@ -111,9 +111,9 @@ struct RoutingTableState {
     revision: Revision,
     tables: HashMap<String, Arc<TableRoute>>,
     partitions: HashMap<PartitionNumber, Arc<PartitionRoute>>,
-    table_records: CatalogTableCache<TableRecord>,
-    partition_records: CatalogTableCache<PartitionRecord>,
-    nodes: CatalogTableCache<NodeRecord>,
+    table_records: DecodedTableCache<TableRecord>,
+    partition_records: DecodedTableCache<PartitionRecord>,
+    nodes: DecodedTableCache<NodeRecord>,
     /// The ids of records whose routes have to be rebuilt. They outlast a refresh that fails.
     stale_tables: BTreeSet<String>,
     stale_partitions: BTreeSet<String>,
@@ -233,7 +233,7 @@ impl RoutingTableState {
 fn route_of(
     number: PartitionNumber,
     record: &PartitionRecord,
-    nodes: &CatalogTableCache<NodeRecord>,
+    nodes: &DecodedTableCache<NodeRecord>,
     earlier: Option<&PartitionRoute>,
 ) -> PartitionRoute {
     // Include a replica that is still joining: it may lead already.

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use crate::messages::{PartitionOp, PartitionResponse};
 use crate::model::{IndexNumber, TableNumber};
 use crate::routing::{PartitionClient, TableHashPosition};
-use crate::throttle::{CapacityGrant, CapacityRequest, ThroughputKind, ThroughputLimit, UNIT};
+use crate::throttle::{CapacityGrant, ThroughputKind, ThroughputLimit, TokenBucketRequest, UNIT};
 
 /// A gateway asks the token bucket for 1/N of a second's capacity at a time. The share is small, because capacity that an idle
 /// gateway holds is lost to the other gateways.
@@ -31,25 +31,25 @@ pub(crate) struct ThroughputLimitKey {
 /// The throughput capacity that a gateway has obtained from the tables' token buckets in one region, and not yet used.
 #[derive(Default)]
 pub struct ThroughputLimiter {
-    accounts: Mutex<HashMap<ThroughputLimitKey, Arc<CapacityAccount>>>,
+    accounts: Mutex<HashMap<ThroughputLimitKey, Arc<GatewayCapacityAllotment>>>,
 }
 
 #[derive(Default)]
-struct CapacityAccount {
-    state: Mutex<CapacityBalance>,
+struct GatewayCapacityAllotment {
+    state: Mutex<AllotmentBalance>,
     /// Held while capacity is requested from the token bucket, so that other requests wait for the result.
     drawing: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
-struct CapacityBalance {
+struct AllotmentBalance {
     /// The gateway's unused capacity, in thousandths of a unit. Negative when requests cost more than the token bucket granted.
     left: i64,
     /// After the token bucket refused capacity: the limit that applied, and the earliest time to retry under that limit.
     refused: Option<(ThroughputLimit, Instant)>,
 }
 
-impl CapacityBalance {
+impl AllotmentBalance {
     /// Whether the request is admitted; none if more capacity must first be requested from the token bucket.
     fn try_take(&mut self, limit: ThroughputLimit, estimate: u64, now: Instant) -> Option<bool> {
         if self.left > 0 {
@@ -60,16 +60,16 @@ impl CapacityBalance {
         (under == limit && now < until).then_some(false)
     }
 
-    fn next_draw(&self, limit: ThroughputLimit, estimate: u64) -> CapacityRequest {
+    fn next_draw(&self, limit: ThroughputLimit, estimate: u64) -> TokenBucketRequest {
         let share = limit.rate.saturating_mul(UNIT) / DRAWS_A_SECOND;
-        CapacityRequest {
+        TokenBucketRequest {
             limit,
             owed: self.left.min(0).unsigned_abs(),
             want: share.max(estimate).max(UNIT),
         }
     }
 
-    fn take_in(&mut self, draw: CapacityRequest, drawn: CapacityGrant, now: Instant) {
+    fn take_in(&mut self, draw: TokenBucketRequest, drawn: CapacityGrant, now: Instant) {
         self.left = self
             .left
             .saturating_add_unsigned(draw.owed)
@@ -114,7 +114,7 @@ impl ThroughputLimiter {
             .saturating_sub_unsigned(cost);
     }
 
-    fn account(&self, key: ThroughputLimitKey) -> Arc<CapacityAccount> {
+    fn account(&self, key: ThroughputLimitKey) -> Arc<GatewayCapacityAllotment> {
         let mut accounts = self.accounts.lock().expect("no holder panics");
         if accounts.len() >= ACCOUNTS_MAX && !accounts.contains_key(&key) {
             accounts.retain(|_, account| Arc::strong_count(account) > 1);
@@ -123,8 +123,8 @@ impl ThroughputLimiter {
     }
 }
 
-impl CapacityAccount {
-    fn lock(&self) -> std::sync::MutexGuard<'_, CapacityBalance> {
+impl GatewayCapacityAllotment {
+    fn lock(&self) -> std::sync::MutexGuard<'_, AllotmentBalance> {
         self.state.lock().expect("no holder panics")
     }
 
@@ -138,7 +138,7 @@ async fn ask(
     calls: &PartitionClient,
     table: &str,
     key: ThroughputLimitKey,
-    draw: CapacityRequest,
+    draw: TokenBucketRequest,
 ) -> CapacityGrant {
     // The table's first partition keeps its token buckets. Hash position 0 always belongs to that partition, even after a split.
     let to = TableHashPosition {
@@ -173,7 +173,7 @@ mod tests {
     #[test]
     fn what_was_drawn_is_used_before_more_is_asked_for() {
         let now = Instant::now();
-        let mut state = CapacityBalance::default();
+        let mut state = AllotmentBalance::default();
         assert_eq!(state.try_take(LIMIT, UNIT, now), None);
         let draw = state.next_draw(LIMIT, UNIT);
         assert_eq!((draw.owed, draw.want), (0, 2 * UNIT));
@@ -191,7 +191,7 @@ mod tests {
     #[test]
     fn a_refusal_holds_for_its_time_and_its_limit() {
         let now = Instant::now();
-        let mut state = CapacityBalance::default();
+        let mut state = AllotmentBalance::default();
         let draw = state.next_draw(LIMIT, UNIT);
         let drawn = CapacityGrant {
             granted: 0,

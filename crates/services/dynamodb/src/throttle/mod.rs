@@ -8,7 +8,9 @@
 mod gateway_limiter;
 mod token_bucket;
 
-pub(crate) use crate::messages::{CapacityGrant, CapacityRequest, ThroughputKind, ThroughputLimit};
+pub(crate) use crate::messages::{
+    CapacityGrant, ThroughputKind, ThroughputLimit, TokenBucketRequest,
+};
 
 pub(crate) use gateway_limiter::ThroughputLimitKey;
 pub use gateway_limiter::ThroughputLimiter;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use crate::model::IndexNumber;
-use crate::throttle::{CapacityGrant, CapacityRequest, ThroughputKind, ThroughputLimit, UNIT};
+use crate::throttle::{CapacityGrant, ThroughputKind, ThroughputLimit, TokenBucketRequest, UNIT};
 
 /// The longest backoff that a token bucket gives a throttled gateway. It bounds how long a raised throughput limit takes to apply.
 const WAIT_MAX_MS: u64 = 250;
@@ -33,7 +33,7 @@ impl TokenBucket {
 
     /// Deducts what a gateway has used beyond its last grant, then grants it the available capacity units, up to the requested
     /// amount.
-    pub(crate) fn draw(&mut self, draw: CapacityRequest, now_ms: u64) -> CapacityGrant {
+    pub(crate) fn draw(&mut self, draw: TokenBucketRequest, now_ms: u64) -> CapacityGrant {
         self.refill(now_ms);
         // After a change of limit, the bucket refills at the new rate, and keeps its saved units up to the new capacity.
         self.limit = draw.limit;
@@ -82,7 +82,7 @@ impl TableTokenBuckets {
         &mut self,
         index: IndexNumber,
         side: ThroughputKind,
-        draw: CapacityRequest,
+        draw: TokenBucketRequest,
         now_ms: u64,
     ) -> CapacityGrant {
         self.held
@@ -103,8 +103,8 @@ mod tests {
         burst_s: 300,
     };
 
-    fn draw(limit: ThroughputLimit, owed: u64, want: u64) -> CapacityRequest {
-        CapacityRequest { limit, owed, want }
+    fn draw(limit: ThroughputLimit, owed: u64, want: u64) -> TokenBucketRequest {
+        TokenBucketRequest { limit, owed, want }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use quorate_control::{CatalogError, StoredRecord, Txn, retry};
 
-use crate::agent::dependencies::AgentHost;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::events;
 use crate::model::{Cache, MemberNumber, Shard, ShardMember, ShardNumber};
 
@@ -50,7 +50,7 @@ impl MemberId {
     }
 }
 
-impl AgentHost {
+impl SharedAgentContext {
     /// Lists the cache nodes that the catalog assigns to this Quorate node.
     pub(crate) fn placed(&self) -> Result<Vec<MemberId>, CatalogError> {
         let mut placed = Vec::new();

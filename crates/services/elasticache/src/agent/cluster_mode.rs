@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, StoredRecord, Txn};
-use quorate_engines::redis::{ClusterNode, RedisClient, ReplicaPromotionMode, SLOTS};
+use quorate_engines::redis::{RedisClient, RedisClusterNode, ReplicaPromotionMode, SLOTS};
 
 use crate::agent::dead_or_busy::silent_primary;
-use crate::agent::election::ElectedPrimary;
+use crate::agent::election_recording::ElectedPrimary;
 use crate::agent::engine::{CacheServerProcess, RunningEngine};
 use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
@@ -19,7 +19,7 @@ use crate::decide::cluster_mode::{
 };
 use crate::decide::data_completeness::copied_epoch;
 use crate::events;
-use crate::model::{Cache, CacheOperation, CacheStatus, Shard, SlotRange};
+use crate::model::{Cache, CacheStatus, QueuedCacheOperation, Shard, SlotRange};
 
 /// The timeout for a lossless failover once the engine has the command. The engine itself aborts after five seconds.
 const PROMOTION_MAX: Duration = Duration::from_secs(6);
@@ -54,7 +54,7 @@ pub(crate) struct ClusterModeState {
 }
 
 /// The result of one reconcile pass over the cluster.
-pub(crate) enum ClusterReconcileOutcome {
+pub(crate) enum ClusterMembershipProgress {
     /// The reconcile pass has executed a step that reconfigures the Redis Cluster.
     Busy,
     /// The server does not have its assigned role in the Redis Cluster yet.
@@ -65,7 +65,7 @@ pub(crate) enum ClusterReconcileOutcome {
 
 /// How a replica got the cluster's highest configuration epoch.
 #[derive(Debug, PartialEq, Eq)]
-enum EpochBumpOutcome {
+enum ReplicaEpochOutcome {
     /// The other shards' primaries elected the replica, so it is primary already.
     WonVote,
     /// The replica raised its Redis Cluster epoch without an election. It still has to take over as the shard's primary.
@@ -78,12 +78,12 @@ impl LocalMember {
         &mut self,
         cache: &StoredRecord<Cache>,
         shard: &Shard,
-    ) -> Result<ClusterReconcileOutcome, ReconcileError> {
+    ) -> Result<ClusterMembershipProgress, ReconcileError> {
         let Some(engine) = &mut self.engine else {
-            return Ok(ClusterReconcileOutcome::Joins);
+            return Ok(ClusterMembershipProgress::Joins);
         };
         let CacheServerProcess::Redis(redis) = &engine.server else {
-            return Ok(ClusterReconcileOutcome::Joins);
+            return Ok(ClusterMembershipProgress::Joins);
         };
         let record = &cache.record;
         let nodes = redis.client().cluster_nodes().await?;
@@ -105,7 +105,7 @@ impl LocalMember {
             notes.test_failover_tries = None;
         }
         let replica = engine.info.as_ref().and_then(|info| info.replica.as_ref());
-        let order = CacheOperation::TestFailover(self.id.shard);
+        let order = QueuedCacheOperation::TestFailover(self.id.shard);
         let facts = ClusterModeInputs {
             topology: &record.topology,
             forming: record.status == CacheStatus::Creating && shard.slots_wanted.is_none(),
@@ -123,7 +123,7 @@ impl LocalMember {
         };
         if let Some(step) = decide_cluster(&facts) {
             self.do_cluster_step(cache, &nodes, step).await?;
-            return Ok(ClusterReconcileOutcome::Busy);
+            return Ok(ClusterMembershipProgress::Busy);
         }
         let served = serves_all(redis.client()).await?;
         self.uncovered = !served;
@@ -133,18 +133,18 @@ impl LocalMember {
             // Check only whether the server has its assigned role, not whether it knows all slots' owners. A replica whose primary
             // is gone may know no owner of its slots, yet may have to take over.
             return Ok(if has_its_role(&facts) {
-                ClusterReconcileOutcome::Formed
+                ClusterMembershipProgress::Formed
             } else {
-                ClusterReconcileOutcome::Joins
+                ClusterMembershipProgress::Joins
             });
         }
-        Ok(ClusterReconcileOutcome::Joins)
+        Ok(ClusterMembershipProgress::Joins)
     }
 
     async fn do_cluster_step(
         &mut self,
         cache: &StoredRecord<Cache>,
-        nodes: &[ClusterNode],
+        nodes: &[RedisClusterNode],
         step: ClusterModeStep,
     ) -> Result<(), ReconcileError> {
         if !matches!(step, ClusterModeStep::Move { .. }) {
@@ -160,7 +160,7 @@ impl LocalMember {
         if let Some(how) = promotion {
             if how == ReplicaPromotionMode::TakeOver
                 && (!self.is_designated_primary(cache).await?
-                    || self.raise_epoch().await? == EpochBumpOutcome::WonVote)
+                    || self.raise_epoch().await? == ReplicaEpochOutcome::WonVote)
             {
                 return Ok(());
             }
@@ -263,7 +263,7 @@ impl LocalMember {
     /// `TAKEOVER` raises the epoch only if the replica's own epoch is not the highest known. The replica may be at the highest
     /// itself, and a primary may have raised its own just before it died. So a vote raises the cluster's epoch first, then the
     /// replica's follows. Source: `clusterBumpConfigEpochWithoutConsensus` of Redis 7, and what it was seen to do.
-    async fn raise_epoch(&self) -> Result<EpochBumpOutcome, ReconcileError> {
+    async fn raise_epoch(&self) -> Result<ReplicaEpochOutcome, ReconcileError> {
         let Some(redis) = self.engine.as_ref().and_then(RunningEngine::redis) else {
             return Err(ReconcileError::Host(String::from("the engine has ended")));
         };
@@ -278,10 +278,10 @@ impl LocalMember {
         }
         let is_raised = client.raise_own_epoch().await?;
         if client.info().await?.replica.is_none() {
-            return Ok(EpochBumpOutcome::WonVote);
+            return Ok(ReplicaEpochOutcome::WonVote);
         }
         if is_raised {
-            return Ok(EpochBumpOutcome::ToTakeOver);
+            return Ok(ReplicaEpochOutcome::ToTakeOver);
         }
         Err(ReconcileError::Host(String::from(
             "the cluster's epoch did not increase: the replica cannot take over yet",
@@ -338,7 +338,7 @@ impl LocalMember {
     }
 
     async fn take_order(&self, cache: &StoredRecord<Cache>) -> Result<bool, CatalogError> {
-        let order = CacheOperation::TestFailover(self.id.shard);
+        let order = QueuedCacheOperation::TestFailover(self.id.shard);
         let catalog = &self.host.catalog;
         let read = catalog.read::<Cache>(&cache.id).await?;
         let Some(read) = read.filter(|r| r.record.orders.first() == Some(&order)) else {

@@ -13,15 +13,15 @@ use serde::{Deserialize, Serialize};
 use quorate_control::{StoredRecord, keep_recording};
 use quorate_engines::redis::RedisPaths;
 use quorate_engines::{EngineError, blocking, durable_files};
-use quorate_integrity::{AppendOnlyExtent, damage_in_save, has_checksum, saved_at};
+use quorate_integrity::{AofDurableExtent, damage_in_save, has_checksum, saved_at};
 
-use crate::agent::dependencies::AgentHost;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::member_state::{LocalMember, millis};
-use crate::agent::primary_data_loss::PrimaryToReplicaRequest;
+use crate::agent::primary_data_loss::PreserveDataRequest;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::failover::{FORGOTTEN_LOST_MS, is_watched};
 use crate::events;
-use crate::model::{Cache, MemberState, Shard, ShardMember as MemberRecord};
+use crate::model::{Cache, MemberLifecycleState, Shard, ShardMember as MemberRecord};
 
 const FORMAT: u32 = 1;
 const RECORD_EVERY: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ const SUCCESSOR_WAIT_MS: u64 = FORGOTTEN_LOST_MS + 30_000;
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 struct AofExtentFile {
     format: u32,
-    extent: AppendOnlyExtent,
+    extent: AofDurableExtent,
     /// Of a member without append-only files.
     #[serde(default)]
     saved_at: Option<u32>,
@@ -39,7 +39,7 @@ struct AofExtentFile {
 
 /// The verdict on the files since the member's engine last ran.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DataFileVerdict {
+pub(crate) enum DataFileIntegrity {
     Unverified,
     Intact,
     Damaged,
@@ -67,7 +67,7 @@ pub(super) fn damage_in(paths: &RedisPaths) -> Option<String> {
 
 /// Brings the record up to date. Blocks.
 fn record(
-    host: &AgentHost,
+    host: &SharedAgentContext,
     paths: &RedisPaths,
     is_durable: bool,
     known: AofExtentFile,
@@ -108,7 +108,7 @@ impl LocalMember {
         &mut self,
         cache: &StoredRecord<Cache>,
     ) -> Result<(), ReconcileError> {
-        if self.log_state != DataFileVerdict::Unverified {
+        if self.log_state != DataFileIntegrity::Unverified {
             return Ok(());
         }
         let paths = self.paths()?;
@@ -121,7 +121,7 @@ impl LocalMember {
                 format!("The copy of {name} is damaged: {why}. Other nodes' data takes precedence");
             self.host.record_event(cache, &message).await?;
         }
-        self.log_state = damage.map_or(DataFileVerdict::Intact, |_| DataFileVerdict::Damaged);
+        self.log_state = damage.map_or(DataFileIntegrity::Intact, |_| DataFileIntegrity::Damaged);
         Ok(())
     }
 
@@ -140,13 +140,12 @@ impl LocalMember {
         {
             return Ok(false);
         }
-        let is_damaged = self.log_state == DataFileVerdict::Damaged;
-        let is_empty = record.state == MemberState::Running && !self.paths()?.rdb().exists();
+        let is_damaged = self.log_state == DataFileIntegrity::Damaged;
+        let is_empty =
+            record.state == MemberLifecycleState::Running && !self.paths()?.rdb().exists();
         let has_successor = cache.settings.durable().is_none()
             && (is_damaged || is_empty)
-            && self
-                .ask_replicas(shard, PrimaryToReplicaRequest::Succeed)
-                .await;
+            && self.ask_replicas(shard, PreserveDataRequest::Succeed).await;
         Ok(is_damaged || has_successor)
     }
 
@@ -156,16 +155,16 @@ impl LocalMember {
         let is_replica = shard
             .primary
             .is_some_and(|primary| primary != self.id.member);
-        if is_replica && self.log_state == DataFileVerdict::Damaged {
+        if is_replica && self.log_state == DataFileIntegrity::Damaged {
             paths.remove_data(&self.replaced("its files were damaged"))?;
-            self.log_state = DataFileVerdict::Intact;
+            self.log_state = DataFileIntegrity::Intact;
         } else {
             if is_replica {
                 paths.hold_data()?;
             }
             // The record holds on, unless the member changes between the two kinds of files.
             if cache.settings.durable().is_some() == paths.has_log()
-                && self.log_state == DataFileVerdict::Intact
+                && self.log_state == DataFileIntegrity::Intact
             {
                 return Ok(());
             }

@@ -7,7 +7,7 @@ use quorate_control::{StoredRecord, Txn};
 
 use crate::agent::member_state::LocalMember;
 use crate::events;
-use crate::model::{Cache, CacheKind, MemberState, ShardMember as MemberRecord};
+use crate::model::{Cache, CacheKind, MemberLifecycleState, ShardMember as MemberRecord};
 
 /// The most attempts to write the data loss event. After a power cut, engines may start long before the catalog has a quorum.
 const ATTEMPTS_MAX: u32 = 600;
@@ -22,14 +22,15 @@ impl LocalMember {
         leads: bool,
     ) {
         let is_memcached = cache.record.kind == CacheKind::Memcached;
-        let loss =
-            if is_memcached && (record.state == MemberState::Running || record.incarnation > 0) {
-                "came back empty"
-            } else if leads && self.engine.as_ref().is_some_and(|it| !it.is_whole) {
-                "came back with its last save, or empty if it has none"
-            } else {
-                return;
-            };
+        let loss = if is_memcached
+            && (record.state == MemberLifecycleState::Running || record.incarnation > 0)
+        {
+            "came back empty"
+        } else if leads && self.engine.as_ref().is_some_and(|it| !it.is_whole) {
+            "came back with its last save, or empty if it has none"
+        } else {
+            return;
+        };
         let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
         let txn = events::add_event(
             Txn::new(),

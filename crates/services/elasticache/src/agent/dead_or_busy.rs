@@ -8,11 +8,11 @@ use std::pin::pin;
 use std::time::Duration;
 
 use quorate_control::{CatalogError, NodeRecord, StoredRecord, answers, refuses};
-use quorate_engines::redis::ClusterNode;
+use quorate_engines::redis::RedisClusterNode;
 use quorate_engines::sentinel::BUSY_MAX_MS;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
-use crate::agent::dependencies::AgentHost;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::member_state::{LocalMember, millis};
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::failover::AT_ONCE_MS;
@@ -40,7 +40,7 @@ pub(crate) enum ServerDeathEvidence {
     Silent,
 }
 
-impl AgentHost {
+impl SharedAgentContext {
     /// Registers the RPC that reports whether this host has declared itself unhealthy. Its unresponsive cache servers are then
     /// frozen, not merely busy.
     pub fn route(self: &std::sync::Arc<Self>, router: &mut RpcRouter) {
@@ -48,7 +48,7 @@ impl AgentHost {
         super::primary_data_loss::route(self, router);
         super::retired_copy_snapshot::route(self, router);
         let lease = self.lease.clone();
-        router.on(IS_WITHDRAWN, move |_: RpcPeer, (): ()| {
+        router.on(IS_WITHDRAWN, move |_: AuthenticatedRpcCaller, (): ()| {
             std::future::ready(Ok(lease.is_withdrawn()))
         });
     }
@@ -174,7 +174,7 @@ impl LocalMember {
 
 /// The address of a cluster replica's primary, if that is unresponsive. The catalog record supplies an address that the engine
 /// has forgotten.
-pub(crate) fn silent_primary(nodes: &[ClusterNode], shard: &Shard) -> Option<SocketAddr> {
+pub(crate) fn silent_primary(nodes: &[RedisClusterNode], shard: &Shard) -> Option<SocketAddr> {
     let follows = nodes.iter().find(|node| node.myself)?.follows.as_ref()?;
     let primary = nodes.iter().find(|node| node.id == *follows)?;
     let address = primary.address.or_else(|| shard.primary_member()?.address);

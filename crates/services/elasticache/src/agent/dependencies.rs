@@ -11,26 +11,29 @@ use tokio::sync::watch;
 
 use quorate_archive::Archive;
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Catalog, CatalogError, Lease, StoredRecord, Txn, certificate_names};
+use quorate_control::{
+    Catalog, CatalogError, NodeLeaseHandle, StoredRecord, Txn, certificate_names,
+};
+use quorate_engines::guard::EngineGuardProgram;
 use quorate_engines::memcached::MemcachedEnvironment;
 use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, RedisEnvironment};
-use quorate_engines::supervisor::SupervisorProgram;
 use quorate_engines::{
-    EngineAccount, EngineError, MemcachedInstall, RedisFlavour, RedisInstall, TlsPem,
+    EngineError, EngineOsAccount, MemcachedInstall, RedisFlavour, RedisInstall, TlsPemBundle,
 };
 use quorate_metrics::MetricRecorder;
 use quorate_region::EngineCertificateIssuer;
 use quorate_region::transport::RpcClient;
-use quorate_wire::sigv4::token::LoginCheck;
+use quorate_wire::sigv4::login_token::LoginTokenChecker;
 
 use crate::agent::assignment::MemberId;
 use crate::agent::memory_limit::host_memory;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::agent::scrub::CacheScrub;
+use crate::agent::scrub::LastMemberScrub;
 use crate::decide::cluster_mode::bus_port;
 use crate::events;
 use crate::model::{
-    Cache, CacheEngine, EngineVersion, HostEngineList, SentinelCacheView, SentinelReport, WATCH_KEY,
+    Cache, CacheEngine, HostEngineList, HostSentinelsReport, InstalledCacheVersion,
+    SentinelCacheView, WATCH_KEY,
 };
 
 /// Engines listen on ports of this range: below the ports that systems give to outgoing connections.
@@ -73,20 +76,20 @@ pub struct InstalledEngines {
 }
 
 /// The state and the clients that all cache nodes on one host share.
-pub struct AgentHost {
+pub struct SharedAgentContext {
     pub(crate) config: AgentConfig,
     pub(crate) catalog: Catalog,
-    pub(crate) lease: Lease,
-    pub(crate) account: EngineAccount,
+    pub(crate) lease: NodeLeaseHandle,
+    pub(crate) account: EngineOsAccount,
     /// The object storage for cache snapshots; none if it is not configured.
     pub(crate) archive: Option<Archive>,
     /// The RPC client for probing other hosts' liveness. Without it, an unresponsive cache server counts as dead rather than busy.
     pub(crate) caller: Option<Arc<RpcClient>>,
     /// The access keys that sign IAM tokens. Without them no token is valid.
-    pub(crate) login_check: LoginCheck,
+    pub(crate) login_check: LoginTokenChecker,
     pub(crate) recorder: MetricRecorder,
     issuer: EngineCertificateIssuer,
-    guard: SupervisorProgram,
+    guard: EngineGuardProgram,
     /// The installed engines. More can be added while the node runs.
     installs: RwLock<Arc<InstalledEngines>>,
     /// The local Sentinels' view of each cache: its primary's address, and its monitoring state.
@@ -96,25 +99,25 @@ pub struct AgentHost {
     /// When a replica in this zone was last paused, to keep it from acknowledging writes of a primary that Sentinels are replacing.
     pub(crate) fenced_at: watch::Sender<Option<std::time::Instant>>,
     disk_timeline: AtomicU64,
-    pub(super) scrubs: watch::Sender<BTreeMap<MemberId, CacheScrub>>,
+    pub(super) scrubs: watch::Sender<BTreeMap<MemberId, LastMemberScrub>>,
     /// The members whose engines keep failing to start, with the reason.
     pub(super) unstartable: watch::Sender<BTreeMap<MemberId, String>>,
     /// The replicas that a damaged primary has asked to succeed it, until their next poll.
     pub(super) successors: watch::Sender<BTreeSet<MemberId>>,
 }
 
-impl AgentHost {
+impl SharedAgentContext {
     /// Creates the agent's shared state. `installs` may be empty: the node then runs no engines and says so.
     #[must_use]
     pub fn new(
         config: AgentConfig,
         catalog: Catalog,
-        lease: Lease,
+        lease: NodeLeaseHandle,
         issuer: EngineCertificateIssuer,
-        account: EngineAccount,
+        account: EngineOsAccount,
         installs: InstalledEngines,
-    ) -> AgentHost {
-        AgentHost {
+    ) -> SharedAgentContext {
+        SharedAgentContext {
             config,
             catalog,
             lease,
@@ -124,7 +127,7 @@ impl AgentHost {
             caller: None,
             login_check: Arc::new(|_, _, _| Err(String::from("This node has no access keys."))),
             issuer,
-            guard: SupervisorProgram::own(),
+            guard: EngineGuardProgram::own(),
             installs: RwLock::new(Arc::new(installs)),
             elected: Mutex::default(),
             turns: watch::Sender::default(),
@@ -148,27 +151,27 @@ impl AgentHost {
 
     /// Sets the recorder for metrics.
     #[must_use]
-    pub fn with_recorder(self, recorder: MetricRecorder) -> AgentHost {
-        AgentHost { recorder, ..self }
+    pub fn with_recorder(self, recorder: MetricRecorder) -> SharedAgentContext {
+        SharedAgentContext { recorder, ..self }
     }
 
     /// Sets the object storage for snapshots. Without it, snapshots fail with an error that says so.
     #[must_use]
-    pub fn with_archive(self, archive: Option<Archive>) -> AgentHost {
-        AgentHost { archive, ..self }
+    pub fn with_archive(self, archive: Option<Archive>) -> SharedAgentContext {
+        SharedAgentContext { archive, ..self }
     }
 
     /// Sets the RPC client for other nodes.
     #[must_use]
-    pub fn with_caller(mut self, caller: Arc<RpcClient>) -> AgentHost {
+    pub fn with_caller(mut self, caller: Arc<RpcClient>) -> SharedAgentContext {
         self.caller = Some(caller);
         self
     }
 
     /// Sets the access keys that sign IAM tokens.
     #[must_use]
-    pub fn with_access_keys(self, login_check: LoginCheck) -> AgentHost {
-        AgentHost {
+    pub fn with_access_keys(self, login_check: LoginTokenChecker) -> SharedAgentContext {
+        SharedAgentContext {
             login_check,
             ..self
         }
@@ -243,7 +246,7 @@ impl AgentHost {
     }
 
     /// Fresh certificates for an engine.
-    pub(crate) fn certificates(&self) -> Result<TlsPem, EngineError> {
+    pub(crate) fn certificates(&self) -> Result<TlsPemBundle, EngineError> {
         let names = certificate_names(
             self.catalog.view(),
             &self.config.endpoint_names,
@@ -254,7 +257,7 @@ impl AgentHost {
             .map_err(EngineError::io("make a certificate"))?;
         let failed = |e| EngineError::io("make a certificate")(std::io::Error::other(e));
         let issued = self.issuer.server(names).map_err(failed)?;
-        Ok(TlsPem {
+        Ok(TlsPemBundle {
             cert: issued.chain_pem,
             key: issued.key_pem,
             ca: issued.root_pem,
@@ -262,10 +265,10 @@ impl AgentHost {
     }
 
     /// The client certificates that a cluster's engine presents to its peers.
-    pub(crate) fn client_certificates(&self) -> Result<TlsPem, EngineError> {
+    pub(crate) fn client_certificates(&self) -> Result<TlsPemBundle, EngineError> {
         let failed = |e| EngineError::io("make a certificate")(std::io::Error::other(e));
         let issued = self.issuer.client(CLUSTER_BUS).map_err(failed)?;
-        Ok(TlsPem {
+        Ok(TlsPemBundle {
             cert: issued.chain_pem,
             key: issued.key_pem,
             ca: issued.root_pem,
@@ -350,7 +353,7 @@ impl AgentHost {
 
     fn observe_elections(&self) {
         let caches = self.elections().clone().into_iter();
-        let report = SentinelReport {
+        let report = HostSentinelsReport {
             caches: caches.map(|(cache, (_, seen))| (cache, seen)).collect(),
         };
         let bytes = serde_json::to_vec(&report).expect("reports are plain data");
@@ -367,14 +370,14 @@ impl AgentHost {
     /// The catalog could not be updated.
     pub(crate) async fn register(&self) -> Result<(), CatalogError> {
         let installs = self.installs();
-        let redis = installs.redis.iter().map(|i| EngineVersion {
+        let redis = installs.redis.iter().map(|i| InstalledCacheVersion {
             engine: match i.flavour {
                 RedisFlavour::Redis => CacheEngine::Redis,
                 RedisFlavour::Valkey => CacheEngine::Valkey,
             },
             version: i.version.clone(),
         });
-        let memcached = installs.memcached.iter().map(|i| EngineVersion {
+        let memcached = installs.memcached.iter().map(|i| InstalledCacheVersion {
             engine: CacheEngine::Memcached,
             version: i.version.clone(),
         });

@@ -6,9 +6,11 @@ use quorate_base::Revision;
 use quorate_control::{CatalogError, View};
 use quorate_engines::redis::{ClientAclUser, RedisAclUsers};
 
-use crate::agent::proxy_auth::{digest, iam_password};
+use crate::agent::proxy_checked_logins::{digest, iam_password};
 use crate::decide::memory_fit::resharding_limit;
-use crate::model::{Cache, ClientAuth, EngineVersion, ParameterGroup, TokenHash, User, UserGroup};
+use crate::model::{
+    Cache, ClientAuth, InstalledCacheVersion, ParameterGroup, TokenHash, User, UserGroup,
+};
 use crate::offerings::{ConfigDirective, effective_parameters, find_node_type};
 use crate::offerings::{blocked_commands, parameters_without_effect, serverless_parameters};
 
@@ -62,8 +64,8 @@ pub(crate) fn without_effect(
     parameters_without_effect(&engine_of(cache), set)
 }
 
-fn engine_of(cache: &Cache) -> EngineVersion {
-    EngineVersion {
+fn engine_of(cache: &Cache) -> InstalledCacheVersion {
+    InstalledCacheVersion {
         engine: cache.settings.engine,
         version: cache.settings.engine_version.clone(),
     }

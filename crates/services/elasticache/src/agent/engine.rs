@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use quorate_base::Epoch;
 use quorate_engines::memcached::RunningMemcached;
-use quorate_engines::redis::{RedisAclUsers, RedisServerInfo, RedisTls, RunningRedis};
-use quorate_engines::{EngineProcess, ExitKind};
+use quorate_engines::redis::{RedisAclUsers, RedisServerInfo, RedisTlsMode, RunningRedis};
+use quorate_engines::{EngineExitKind, EngineProcess};
 
 use crate::agent::front_proxy::RunningFrontProxy;
 use crate::agent::memory_limit::AppliedMemoryLimit;
@@ -43,7 +43,7 @@ pub(crate) struct RunningEngine {
     /// The proxy (front) that listens on the client address instead of the engine, if any.
     pub(crate) front: Option<RunningFrontProxy>,
     /// Whether the engine connects to other members with TLS.
-    pub(crate) tls: RedisTls,
+    pub(crate) tls: RedisTlsMode,
     /// The durability setting that the cache server was started with.
     pub(crate) durable: Option<Durability>,
     pub(crate) sync: SyncReplicationState,
@@ -120,7 +120,7 @@ impl RunningEngine {
     }
 
     /// Stops the engine cleanly; kills it when it does not stop in time.
-    pub(crate) async fn end(&self) -> ExitKind {
+    pub(crate) async fn end(&self) -> EngineExitKind {
         match self.process().stop(STOP_TIMEOUT).await {
             Ok(kind) => kind,
             Err(_) => self.process().kill().await,

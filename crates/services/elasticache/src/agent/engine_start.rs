@@ -8,7 +8,8 @@ use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
 use quorate_engines::memcached::{MemcachedConfig, MemcachedServer};
 use quorate_engines::redis::{
-    AofSyncPolicy, RedisAclUsers, RedisClusterSettings, RedisConfig, RedisFeatures, RedisServer,
+    AofSyncPolicy, RedisAclUsers, RedisClusterSettings, RedisConfig, RedisOptionalFeatures,
+    RedisServer,
 };
 use quorate_engines::{CgroupLimits, EngineError};
 
@@ -17,17 +18,17 @@ use crate::agent::front_proxy::inner_tls;
 use crate::agent::marker_file::MemberMarkerFile;
 use crate::agent::member_state::LocalMember;
 use crate::agent::memory_limit::AppliedMemoryLimit;
-use crate::agent::primary_data_loss::PrimaryToReplicaRequest;
+use crate::agent::primary_data_loss::PreserveDataRequest;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::restore::{initial_snapshot, lift_memory_limit};
 use crate::agent::start_failures::error_summary;
 use crate::agent::sync_replication::SyncReplicationState;
-use crate::agent::{desired_config, memcached};
+use crate::agent::{desired_config, memcached_admin};
 use crate::decide::cluster_mode::bus_port;
 use crate::decide::data_completeness::starts_whole;
 use crate::events;
 use crate::model::{
-    Cache, CacheEngine as EngineKind, CacheKind, Durability, EngineState, Shard,
+    Cache, CacheEngine as EngineKind, CacheKind, Durability, ReportedEngineState, Shard,
     ShardMember as MemberRecord,
 };
 use crate::offerings::ConfigDirective;
@@ -43,7 +44,7 @@ impl LocalMember {
         record: &MemberRecord,
         primary: Option<SocketAddr>,
     ) -> Result<(), ReconcileError> {
-        self.send_report(shard, EngineState::Starting, None);
+        self.send_report(shard, ReportedEngineState::Starting, None);
         let cluster_mode = cache.record.settings.cluster_mode;
         let listen = self.prepare_folder_and_address(record, cluster_mode)?;
         self.prepare_log(&cache.record, shard)?;
@@ -57,8 +58,7 @@ impl LocalMember {
         self.note_end(is_whole && durable.is_some(), has_epoch)?;
         let leads = primary.is_none() && shard.writer() == Some(self.id.member);
         if shard.primary == Some(self.id.member) && !is_whole {
-            self.ask_replicas(shard, PrimaryToReplicaRequest::Keep)
-                .await;
+            self.ask_replicas(shard, PreserveDataRequest::Keep).await;
         }
         let restores = initial_snapshot(&cache.record, record, leads);
         if let Some(name) = restores
@@ -138,8 +138,8 @@ impl LocalMember {
         self.note_started(cache, listen, record.restarts).await
     }
 
-    fn extras(&self, cache: &Cache) -> Result<RedisFeatures, ReconcileError> {
-        Ok(RedisFeatures {
+    fn extras(&self, cache: &Cache) -> Result<RedisOptionalFeatures, ReconcileError> {
+        Ok(RedisOptionalFeatures {
             is_fronted: self.needs_front(cache)?,
             log_sync: cache.settings.durable().map(|durability| match durability {
                 Durability::Sync => AofSyncPolicy::Always,
@@ -176,7 +176,7 @@ impl LocalMember {
         listen: SocketAddr,
         directives: &[ConfigDirective],
         primary: Option<SocketAddr>,
-        mut extras: RedisFeatures,
+        mut extras: RedisOptionalFeatures,
     ) -> Result<
         (
             CacheServerProcess,
@@ -278,7 +278,7 @@ impl LocalMember {
         listen: SocketAddr,
         directives: &[ConfigDirective],
         primary: Option<SocketAddr>,
-        extras: RedisFeatures,
+        extras: RedisOptionalFeatures,
     ) -> Result<(CacheServerProcess, Option<RedisAclUsers>), ReconcileError> {
         let settings = &cache.settings;
         let missing = || missing(settings.engine, &settings.engine_version);
@@ -357,7 +357,8 @@ impl LocalMember {
         let items = self.paths()?.rdb();
         if cache.restore_from.is_some()
             && items.exists()
-            && let Err(error) = memcached::load(memcached::socket_of(&running), &items).await
+            && let Err(error) =
+                memcached_admin::load(memcached_admin::socket_of(&running), &items).await
         {
             running.process().kill().await;
             return Err(EngineError::io("load the snapshot's items")(error).into());

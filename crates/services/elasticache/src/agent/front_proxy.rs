@@ -12,13 +12,13 @@ use quorate_cache_front::{
 };
 use quorate_control::{Endpoint, StoredRecord};
 use quorate_engines::EngineError;
-use quorate_engines::redis::{AGENT_ACCOUNT, RedisTls};
+use quorate_engines::redis::{AGENT_ACCOUNT, RedisTlsMode};
 
+use crate::agent::ecpu_budget::EcpuUsageReporter;
 use crate::agent::engine::{CacheServerProcess, RunningEngine};
 use crate::agent::member_state::LocalMember;
-use crate::agent::proxy_auth::ProxyCheckedLogins;
+use crate::agent::proxy_checked_logins::ProxyCheckedLogins;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::agent::serverless::EcpuUsageReporter;
 use crate::decide::endpoints::main_endpoint_id;
 use crate::model::{Cache, CacheKind, Durability, TransitEncryption};
 
@@ -39,10 +39,10 @@ pub(crate) struct FrontProxySettings {
 }
 
 /// Whether a cache's members connect to each other with TLS.
-pub(crate) fn inner_tls(cache: &Cache) -> RedisTls {
+pub(crate) fn inner_tls(cache: &Cache) -> RedisTlsMode {
     match cache.settings.transit_encryption {
-        true => RedisTls::Only,
-        false => RedisTls::Off,
+        true => RedisTlsMode::Only,
+        false => RedisTlsMode::Off,
     }
 }
 

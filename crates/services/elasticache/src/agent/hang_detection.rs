@@ -6,7 +6,9 @@ use quorate_engines::sentinel::BUSY_MAX_MS;
 use crate::agent::member_state::{LocalMember, millis};
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::events;
-use crate::model::{Cache, DesiredState, MemberState, Shard, ShardMember as MemberRecord};
+use crate::model::{
+    Cache, DesiredCacheState, MemberLifecycleState, Shard, ShardMember as MemberRecord,
+};
 
 impl LocalMember {
     /// Call it when the server has not answered. A primary whose keys are only in its memory waits for a failover or a reboot.
@@ -25,9 +27,9 @@ impl LocalMember {
             return Ok(());
         };
         let is_to_end = engine.started != record.restarts
-            || record.state == MemberState::Leaving
+            || record.state == MemberLifecycleState::Leaving
             || cache.record.desired
-                == DesiredState::Deleted {
+                == DesiredCacheState::Deleted {
                     final_snapshot: None,
                 };
         let is_spare = shard.primary != Some(self.id.member) || engine.durable.is_some();

@@ -11,9 +11,11 @@ use crate::agent::marker_file::MemberMarkerFile;
 use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::in_sync_replicas::responsive;
-use crate::decide::unhealthy_host::{ReplicaCounts, UnhealthyHostAction, decide_withdrawal};
+use crate::decide::unhealthy_host_primary::{
+    ReplicaHealthCounts, UnhealthyPrimaryAction, decide_withdrawal,
+};
 use crate::events;
-use crate::model::{Cache, EngineState, Shard};
+use crate::model::{Cache, ReportedEngineState, Shard};
 
 /// The time that a replica needs to catch up after it responds again, and its agent to report that.
 const CATCH_UP: Duration = Duration::from_secs(5);
@@ -54,9 +56,9 @@ impl LocalMember {
             return false;
         }
         match self.withdrawal(shard).await {
-            UnhealthyHostAction::Keep => return true,
-            UnhealthyHostAction::Freeze if self.freeze_until_return().await => return true,
-            UnhealthyHostAction::Freeze | UnhealthyHostAction::Kill => {}
+            UnhealthyPrimaryAction::Keep => return true,
+            UnhealthyPrimaryAction::Freeze if self.freeze_until_return().await => return true,
+            UnhealthyPrimaryAction::Freeze | UnhealthyPrimaryAction::Kill => {}
         }
         if let Some(engine) = &self.engine {
             tracing::warn!(member = %self.id.folder(), "a cache engine is killed, as its node has withdrawn");
@@ -65,7 +67,7 @@ impl LocalMember {
         }
         self.send_report(
             shard,
-            EngineState::Down,
+            ReportedEngineState::Down,
             Some(String::from("its host fails the health check")),
         );
         true
@@ -73,31 +75,31 @@ impl LocalMember {
 
     /// Decides whether a host that has declared itself unhealthy kills, freezes or keeps this cache server. Only a primary without
     /// an append-only file is spared.
-    async fn withdrawal(&mut self, shard: &Shard) -> UnhealthyHostAction {
+    async fn withdrawal(&mut self, shard: &Shard) -> UnhealthyPrimaryAction {
         let in_memory = self
             .engine
             .as_ref()
             .filter(|engine| engine.durable.is_none());
         let Some(redis) = in_memory.and_then(|engine| engine.redis()) else {
-            return UnhealthyHostAction::Kill;
+            return UnhealthyPrimaryAction::Kill;
         };
         // An engine that does not answer may hang on its disk, and must make way for a failover.
         let Ok(Ok(info)) = tokio::time::timeout(ANSWER_WAIT, redis.client().info()).await else {
-            return UnhealthyHostAction::Kill;
+            return UnhealthyPrimaryAction::Kill;
         };
         if info.replica.is_some() {
-            return UnhealthyHostAction::Kill;
+            return UnhealthyPrimaryAction::Kill;
         }
-        let withdrawal = decide_withdrawal(ReplicaCounts {
+        let withdrawal = decide_withdrawal(ReplicaHealthCounts {
             placed: shard.replicas().count(),
             connected: info.followers.len(),
             responsive: responsive(shard, &info.followers).len(),
         });
-        if withdrawal == UnhealthyHostAction::Keep {
+        if withdrawal == UnhealthyPrimaryAction::Keep {
             self.last_copy_at = Some(Instant::now());
         }
         if self.last_copy_at.is_some_and(|at| at.elapsed() < CATCH_UP) {
-            return UnhealthyHostAction::Keep;
+            return UnhealthyPrimaryAction::Keep;
         }
         withdrawal
     }

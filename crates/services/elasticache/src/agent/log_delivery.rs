@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex};
 
 use quorate_base::NodeId;
 use quorate_control::{CatalogError, StoredRecord, View};
-use quorate_engines::logs::{EngineLogKind, LogExcerpt, LogFolder};
+use quorate_engines::logs::{EngineLogKind, LogExportChunk, LogFolder};
 use quorate_engines::redis::RedisClient;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::assignment::member_folder;
-use super::dependencies::AgentHost;
+use super::dependencies::SharedAgentContext;
 use crate::events::member_name;
 use crate::model::{Cache, LogDestination};
 
@@ -26,7 +26,7 @@ type SlowLogEntry = (u64, u64, u64, Vec<Vec<u8>>, String, String);
 
 /// The engine log or the slow log of one cache node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct CacheLog {
+pub struct MemberLogSource {
     cache: String,
     name: String,
     folder: String,
@@ -35,15 +35,17 @@ pub struct CacheLog {
     is_json: bool,
 }
 
-impl CacheLog {
+impl MemberLogSource {
     /// Lists all logs that have delivery configured, with their nodes and destinations.
-    pub fn all(view: &View) -> Result<Vec<(CacheLog, NodeId, LogDestination)>, CatalogError> {
+    pub fn all(
+        view: &View,
+    ) -> Result<Vec<(MemberLogSource, NodeId, LogDestination)>, CatalogError> {
         let mut all = Vec::new();
         for StoredRecord { id, record, .. } in view.table::<Cache>()?.iter() {
             for log in &record.settings.log_delivery {
                 for (&shard, members) in &record.topology.shards {
                     all.extend(members.members.iter().filter_map(|(&number, member)| {
-                        let own = CacheLog {
+                        let own = MemberLogSource {
                             cache: id.clone(),
                             name: member_name(id, record, shard, number),
                             folder: member_folder(&record.resource_id, shard, number),
@@ -148,13 +150,13 @@ impl CacheLog {
 
 /// Reads the logs of a node's members.
 pub struct CacheLogReader {
-    host: Arc<AgentHost>,
-    clients: Mutex<BTreeMap<CacheLog, Arc<RedisClient>>>,
+    host: Arc<SharedAgentContext>,
+    clients: Mutex<BTreeMap<MemberLogSource, Arc<RedisClient>>>,
 }
 
 impl CacheLogReader {
     /// Creates the reader of the engine logs and slow logs of this host's cache nodes.
-    pub fn new(host: Arc<AgentHost>) -> CacheLogReader {
+    pub fn new(host: Arc<SharedAgentContext>) -> CacheLogReader {
         CacheLogReader {
             host,
             clients: Mutex::default(),
@@ -162,7 +164,11 @@ impl CacheLogReader {
     }
 
     /// Reads the log entries after the position `after`, one per line.
-    pub async fn read(&self, log: CacheLog, after: (u64, u64)) -> Result<LogExcerpt, String> {
+    pub async fn read(
+        &self,
+        log: MemberLogSource,
+        after: (u64, u64),
+    ) -> Result<LogExportChunk, String> {
         if log.log_type == "slow-log" {
             return self.read_slow(&log, after).await;
         }
@@ -172,7 +178,7 @@ impl CacheLogReader {
             .excerpt(EngineLogKind::Cache, after)
             .await
             .map_err(|error| error.to_string())?;
-        Ok(LogExcerpt {
+        Ok(LogExportChunk {
             text: excerpt
                 .text
                 .lines()
@@ -182,7 +188,7 @@ impl CacheLogReader {
         })
     }
 
-    fn client(&self, log: &CacheLog) -> Result<Arc<RedisClient>, String> {
+    fn client(&self, log: &MemberLogSource) -> Result<Arc<RedisClient>, String> {
         let mut clients = self.clients.lock().expect("no holder panics");
         if let Some(known) = clients.get(log) {
             return Ok(known.clone());
@@ -208,7 +214,11 @@ impl CacheLogReader {
             .clone())
     }
 
-    async fn read_slow(&self, log: &CacheLog, after: (u64, u64)) -> Result<LogExcerpt, String> {
+    async fn read_slow(
+        &self,
+        log: &MemberLogSource,
+        after: (u64, u64),
+    ) -> Result<LogExportChunk, String> {
         let client = self.client(log)?;
         let request = async {
             Ok((
@@ -233,7 +243,7 @@ impl CacheLogReader {
         let next = if after.0 == run { after.1 } else { 0 };
         entries.retain(|entry| entry.0 >= next);
         entries.reverse();
-        Ok(LogExcerpt {
+        Ok(LogExportChunk {
             end: (run, entries.last().map_or(next, |entry| entry.0 + 1)),
             dropped: entries
                 .first()

@@ -9,13 +9,13 @@ use tokio_util::sync::CancellationToken;
 use quorate_control::{drive_all, key_of, register};
 
 use crate::agent::assignment::MemberId;
-use crate::agent::dependencies::AgentHost;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::member_state::LocalMember;
 use crate::agent::sentinel::run_sentinels;
 use crate::model::Cache;
 
 /// Runs this host's cache nodes and Sentinels until `stop`, then stops their servers cleanly.
-pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
+pub async fn run_agent(host: Arc<SharedAgentContext>, stop: CancellationToken) {
     if let Err(e) = host.account.make_private_dir(&host.config.folder) {
         tracing::error!(error = %e, "the folder for members cannot be created");
     }
@@ -39,7 +39,7 @@ pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     }
 }
 
-fn wanted_or_here(host: &AgentHost) -> BTreeSet<MemberId> {
+fn wanted_or_here(host: &SharedAgentContext) -> BTreeSet<MemberId> {
     let placed = host.placed().unwrap_or_else(|e| {
         tracing::error!(error = %e, "caches cannot be read");
         Vec::new()

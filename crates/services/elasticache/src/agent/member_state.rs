@@ -9,36 +9,36 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use quorate_base::Epoch;
-use quorate_control::{QUEUED, ReconcileOutcome, StoredRecord};
-use quorate_disposal::{CopyOwner, DisposalReason, RetiredCopies};
+use quorate_control::{MemberReconcileOutcome, QUEUED, StoredRecord};
+use quorate_disposal::{CopyOwner, DisposalReason, RetiredCopyStore};
 use quorate_engines::redis::{RedisPaths, RedisServerInfo};
-use quorate_engines::{EngineError, ExitKind};
+use quorate_engines::{EngineError, EngineExitKind};
 use quorate_folders::EncryptedFolder;
 
 use crate::agent::assignment::MemberId;
 use crate::agent::cluster_mode::ClusterModeState;
-use crate::agent::data_file_check::DataFileVerdict;
-use crate::agent::dependencies::AgentHost;
+use crate::agent::data_file_check::DataFileIntegrity;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::engine::{CacheServerProcess, RunningEngine};
 use crate::agent::marker_file::MemberMarkerFile;
-use crate::agent::metrics::MetricsState;
+use crate::agent::metrics::MetricsSamplerState;
 use crate::agent::primary_death::PrimaryDeathDetector;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::agent::snapshot::SnapshotTask;
+use crate::agent::snapshot::ShardSnapshotTask;
 use crate::agent::start_failures::{FailedStarts, early_end, error_summary};
 use crate::decide::cluster_mode::{successor_of, wait_to_start};
 use crate::decide::data_completeness::{has_its_epoch, may_lack};
 use crate::decide::failover::is_watched;
 use crate::decide::member::{MemberStep, MemberStepInputs, ObservedEngineState};
-use crate::decide::restart_delay::restart_delay;
+use crate::decide::restart_staggering::restart_delay;
 use crate::model::{
-    Cache, CacheKind, DesiredState, EngineState, MemberReport, MemberState, Shard,
-    ShardMember as MemberRecord,
+    Cache, CacheKind, DesiredCacheState, MemberLifecycleState, MemberReport, ReportedEngineState,
+    Shard, ShardMember as MemberRecord,
 };
 
 /// One cache node on this host, with the state that its reconcile loop keeps between polls.
 pub(crate) struct LocalMember {
-    pub(crate) host: Arc<AgentHost>,
+    pub(crate) host: Arc<SharedAgentContext>,
     pub(crate) id: MemberId,
     pub(crate) engine: Option<RunningEngine>,
     pub(crate) root: PathBuf,
@@ -46,7 +46,7 @@ pub(crate) struct LocalMember {
     pub(crate) cache_id: String,
     pub(crate) encrypted_folder: EncryptedFolder,
     /// The snapshot that is being taken of this member.
-    pub(crate) taking: Option<SnapshotTask>,
+    pub(crate) taking: Option<ShardSnapshotTask>,
     /// The number of failed attempts to restore the snapshot that this cache node starts from.
     pub(crate) restore_failures: u32,
     /// The failed start attempts since an engine last ran.
@@ -72,8 +72,8 @@ pub(crate) struct LocalMember {
     pub(crate) last_report: Option<MemberReport>,
     pub(crate) cluster: ClusterModeState,
     pub(crate) death_watch: PrimaryDeathDetector,
-    pub(crate) measured: MetricsState,
-    pub(crate) log_state: DataFileVerdict,
+    pub(crate) measured: MetricsSamplerState,
+    pub(crate) log_state: DataFileIntegrity,
     /// The task that records the extent of the data files, while an engine runs.
     pub(crate) recorder: JoinSet<()>,
     /// Notified when a Redis Sentinel on this host announces a new primary.
@@ -81,7 +81,7 @@ pub(crate) struct LocalMember {
 }
 
 impl LocalMember {
-    pub(crate) fn new(host: Arc<AgentHost>, id: MemberId) -> LocalMember {
+    pub(crate) fn new(host: Arc<SharedAgentContext>, id: MemberId) -> LocalMember {
         let root = host.config.folder.join(id.folder());
         LocalMember {
             encrypted_folder: EncryptedFolder::new(
@@ -92,8 +92,8 @@ impl LocalMember {
             ),
             turns: host.turns.subscribe(),
             death_watch: PrimaryDeathDetector::default(),
-            measured: MetricsState::default(),
-            log_state: DataFileVerdict::Unverified,
+            measured: MetricsSamplerState::default(),
+            log_state: DataFileIntegrity::Unverified,
             recorder: JoinSet::new(),
             host,
             id,
@@ -129,7 +129,7 @@ impl LocalMember {
     pub(crate) fn drop_engine(&mut self) {
         self.engine = None;
         self.recorder = JoinSet::new();
-        self.log_state = DataFileVerdict::Unverified;
+        self.log_state = DataFileIntegrity::Unverified;
         self.down_since = Instant::now();
         self.lost_since = None;
         self.uncovered = false;
@@ -214,10 +214,10 @@ impl LocalMember {
         let lacks = may_lack(record, marker.as_ref().is_some_and(|m| m.is_whole));
         let down_ms = millis(self.down_since);
         Ok(MemberStepInputs {
-            leaving: record.state == MemberState::Leaving
+            leaving: record.state == MemberLifecycleState::Leaving
                 || matches!(
                     cache.record.desired,
-                    DesiredState::Deleted {
+                    DesiredCacheState::Deleted {
                         final_snapshot: None
                     }
                 ),
@@ -266,7 +266,7 @@ impl LocalMember {
     ) -> Result<Option<MemberMarkerFile>, EngineError> {
         let (marker, has_served) = (
             MemberMarkerFile::read(&self.root)?,
-            record.state == MemberState::Running,
+            record.state == MemberLifecycleState::Running,
         );
         let Some(address) = record
             .address
@@ -287,7 +287,7 @@ impl LocalMember {
         shard: &Shard,
         record: &MemberRecord,
         step: MemberStep,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         match step {
             MemberStep::Leave => return self.leave(cache).await,
             MemberStep::Discard => {
@@ -298,36 +298,36 @@ impl LocalMember {
             }
             MemberStep::Start(primary) => {
                 if let Some(why) = self.backoff_reason(&cache.record, record)? {
-                    self.send_report(shard, EngineState::Down, Some(why));
-                    return Ok(ReconcileOutcome::Waiting);
+                    self.send_report(shard, ReportedEngineState::Down, Some(why));
+                    return Ok(MemberReconcileOutcome::Waiting);
                 }
                 if primary.is_none() && self.yields_to_replica(&cache.record, shard, record).await?
                 {
                     let why = String::from("its files are damaged, and a replica may take over");
-                    self.send_report(shard, EngineState::Down, Some(why));
-                    return Ok(ReconcileOutcome::Waiting);
+                    self.send_report(shard, ReportedEngineState::Down, Some(why));
+                    return Ok(MemberReconcileOutcome::Waiting);
                 }
-                let is_restart = primary.is_some() && record.state == MemberState::Running;
+                let is_restart = primary.is_some() && record.state == MemberLifecycleState::Running;
                 if is_restart
                     && self.down_since.elapsed()
                         < restart_delay(&self.root, self.host.placed()?.len())
                 {
-                    self.send_report(shard, EngineState::Down, Some(QUEUED.to_owned()));
-                    return Ok(ReconcileOutcome::Waiting);
+                    self.send_report(shard, ReportedEngineState::Down, Some(QUEUED.to_owned()));
+                    return Ok(MemberReconcileOutcome::Waiting);
                 }
                 if self.is_view_stale(cache, shard).await {
-                    return Ok(ReconcileOutcome::Done);
+                    return Ok(MemberReconcileOutcome::Done);
                 }
                 match self.start(cache, shard, record, primary).await {
                     Err(e @ (ReconcileError::Engine(_) | ReconcileError::Host(_))) => {
                         let why = error_summary(&e);
                         tracing::warn!(member = %self.id.folder(), %why, "an engine did not start");
-                        self.send_report(shard, EngineState::Down, Some(why.clone()));
+                        self.send_report(shard, ReportedEngineState::Down, Some(why.clone()));
                         self.note_failure(cache, record, why).await?;
                         if matches!(e, ReconcileError::Engine(EngineError::ExitedEarly { .. })) {
                             self.empty_failing_replica(cache, shard).await?;
                         }
-                        return Ok(ReconcileOutcome::Waiting);
+                        return Ok(MemberReconcileOutcome::Waiting);
                     }
                     other => other?,
                 }
@@ -346,11 +346,11 @@ impl LocalMember {
             }
             MemberStep::Supervise => return self.supervise(cache, shard, record).await,
             MemberStep::Wait(why) => {
-                self.send_report(shard, EngineState::Down, Some(why.to_owned()));
-                return Ok(ReconcileOutcome::Waiting);
+                self.send_report(shard, ReportedEngineState::Down, Some(why.to_owned()));
+                return Ok(MemberReconcileOutcome::Waiting);
             }
         }
-        Ok(ReconcileOutcome::Done)
+        Ok(MemberReconcileOutcome::Done)
     }
 
     /// Whether the local catalog view is stale, and the newest record names another primary for the shard. After a host restart,
@@ -368,23 +368,25 @@ impl LocalMember {
     }
 
     /// Removes the data folder of a cache node that is no longer in the catalog, once a quorum read confirms that.
-    pub(crate) async fn leave_when_gone(&mut self) -> Result<ReconcileOutcome, ReconcileError> {
+    pub(crate) async fn leave_when_gone(
+        &mut self,
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let caches = self.host.catalog.list::<Cache>().await?;
         if caches.iter().any(|c| self.host.has(&c.record, &self.id)) {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         tracing::info!(member = %self.id.folder(), "this member is no longer needed: it is removed");
         self.discard(&self.replaced("the catalog no longer placed it on this node"))
             .await?;
         self.forget();
-        Ok(ReconcileOutcome::Gone)
+        Ok(MemberReconcileOutcome::Gone)
     }
 
     async fn leave(
         &mut self,
         cache: &StoredRecord<Cache>,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
-        if matches!(cache.record.desired, DesiredState::Deleted { .. }) {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+        if matches!(cache.record.desired, DesiredCacheState::Deleted { .. }) {
             self.discard(&DisposalReason::UserAsked).await?;
             let deleted = self.retired().delete_all_of(&self.owner());
             deleted.map_err(EngineError::io("remove the retired copies"))?;
@@ -400,7 +402,7 @@ impl LocalMember {
         };
         self.host.change(cache, None, change).await?;
         self.forget();
-        Ok(ReconcileOutcome::Gone)
+        Ok(MemberReconcileOutcome::Gone)
     }
 
     fn forget(&self) {
@@ -408,8 +410,8 @@ impl LocalMember {
         self.host.lease.observe(&key, None);
     }
 
-    pub(super) fn retired(&self) -> RetiredCopies {
-        RetiredCopies::beside(&self.host.config.folder)
+    pub(super) fn retired(&self) -> RetiredCopyStore {
+        RetiredCopyStore::beside(&self.host.config.folder)
     }
 
     pub(super) fn owner(&self) -> CopyOwner {
@@ -452,7 +454,8 @@ impl LocalMember {
         let ended = engine.end().await;
         // If the server started without some acknowledged writes, and has not resynced since, its data stays incomplete even after
         // a clean shutdown.
-        let is_whole = engine.is_whole && (ended == ExitKind::Stopped || engine.durable.is_some());
+        let is_whole =
+            engine.is_whole && (ended == EngineExitKind::Stopped || engine.durable.is_some());
         let (has_epoch, has_saved) = (
             engine.has_epoch,
             engine.redis().is_some() && engine.durable.is_none(),

@@ -3,11 +3,11 @@
 use std::io;
 
 use quorate_control::StoredRecord;
-use quorate_engines::{EngineError, HostUsage};
+use quorate_engines::{EngineError, HostCapacity};
 
 use crate::agent::engine::{CacheServerProcess, RunningEngine};
 use crate::agent::member_state::LocalMember;
-use crate::agent::memcached;
+use crate::agent::memcached_admin;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::memory_limit::{HostMemory, capacity_of, decide_memory};
 use crate::model::{Cache, HostEngineList, Shard};
@@ -26,7 +26,7 @@ pub(crate) struct AppliedMemoryLimit {
 
 /// Reads the memory of this host, or of its container if that has less.
 pub(crate) fn host_memory() -> io::Result<HostMemory> {
-    let host = HostUsage::read()?;
+    let host = HostCapacity::read()?;
     Ok(HostMemory {
         total_bytes: host.memory_bytes as u64,
         available_bytes: host.available_bytes as u64,
@@ -97,7 +97,8 @@ impl RunningEngine {
                 Ok((used, limit))
             }
             CacheServerProcess::Memcached(server) => {
-                let limited = memcached::limit_memory(memcached::socket_of(server), decide).await;
+                let limited =
+                    memcached_admin::limit_memory(memcached_admin::socket_of(server), decide).await;
                 limited.map_err(EngineError::io("limit the memory of Memcached"))
             }
         }

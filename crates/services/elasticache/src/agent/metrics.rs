@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use quorate_control::StoredRecord;
 use quorate_engines::redis::RedisClient;
-use quorate_engines::{EngineError, HostUsage};
+use quorate_engines::{EngineError, HostCapacity};
 use quorate_metrics::{MetricRecorder, MetricSubject};
 
 use crate::agent::client_statistics::{COMMAND_METRICS, InternalConnectionCounter, command_totals};
@@ -74,7 +74,7 @@ struct EngineStatsSample(BTreeMap<String, f64>);
 
 /// The state that a cache node keeps between its once-a-minute metric measurements.
 #[derive(Default)]
-pub(crate) struct MetricsState {
+pub(crate) struct MetricsSamplerState {
     /// The start of the minute that is to be reported next.
     minute_s: Option<u64>,
     last: Option<(Instant, EngineStatsSample)>,
@@ -150,7 +150,7 @@ impl EngineStatsSample {
         before: &EngineStatsSample,
         seconds: f64,
         cache: &Cache,
-        host: &HostUsage,
+        host: &HostCapacity,
     ) -> Vec<(&'static str, &'static str, Option<f64>)> {
         let rise = |fields| self.rise(before, fields);
         let busy = |fields, cpus: f64| Some((100.0 * rise(fields)? / seconds / cpus).min(100.0));
@@ -310,7 +310,7 @@ impl LocalMember {
             self.measured.lag_clients = None;
         }
         let now = EngineStatsSample::of(engine, &cache.record, &mut self.measured.own).await?;
-        let host = HostUsage::read().map_err(EngineError::io("measure the host"))?;
+        let host = HostCapacity::read().map_err(EngineError::io("measure the host"))?;
         let (since, before) = self
             .measured
             .last

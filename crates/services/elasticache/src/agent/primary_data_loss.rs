@@ -8,15 +8,15 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use quorate_control::NodeRecord;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
 use crate::agent::assignment::MemberId;
-use crate::agent::dependencies::AgentHost;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::model::{MemberState, Shard};
+use crate::model::{MemberLifecycleState, Shard};
 
-/// The RPC method. It takes a replica's [folder](super::member_folder) and a [`PrimaryToReplicaRequest`], and returns whether that has keys.
+/// The RPC method. It takes a replica's [folder](super::member_folder) and a [`PreserveDataRequest`], and returns whether that has keys.
 pub const REPLICA_METHOD: &str = "cache.lacking-primary";
 /// A replica that takes longer keeps its last save. The cache is down meanwhile.
 const SAVE_WAIT: Duration = Duration::from_secs(20);
@@ -25,18 +25,18 @@ const ANSWER_WAIT: Duration = Duration::from_secs(2);
 
 /// A primary's request to a replica.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub enum PrimaryToReplicaRequest {
+pub enum PreserveDataRequest {
     /// Save your keys, and keep that file until it is retired.
     Keep,
     /// The primary's files are damaged or gone. If you have any keys, count as complete, and so as a successor.
     Succeed,
 }
 
-pub(super) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(super) fn route(host: &Arc<SharedAgentContext>, router: &mut RpcRouter) {
     let host = host.clone();
     router.on(
         REPLICA_METHOD,
-        move |_: RpcPeer, (folder, request): (String, PrimaryToReplicaRequest)| {
+        move |_: AuthenticatedRpcCaller, (folder, request): (String, PreserveDataRequest)| {
             let host = host.clone();
             async move {
                 host.obey_primary(&folder, request)
@@ -47,11 +47,11 @@ pub(super) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
     );
 }
 
-impl AgentHost {
+impl SharedAgentContext {
     async fn obey_primary(
         &self,
         folder: &str,
-        request: PrimaryToReplicaRequest,
+        request: PreserveDataRequest,
     ) -> Result<bool, ReconcileError> {
         let Some(id) = self.placed()?.into_iter().find(|it| it.folder() == folder) else {
             return Ok(false);
@@ -64,10 +64,10 @@ impl AgentHost {
             return Ok(false);
         }
         match request {
-            PrimaryToReplicaRequest::Succeed => {
+            PreserveDataRequest::Succeed => {
                 self.successors.send_if_modified(|all| all.insert(id));
             }
-            PrimaryToReplicaRequest::Keep => {
+            PreserveDataRequest::Keep => {
                 let until = Instant::now() + SAVE_WAIT;
                 if cache.record.settings.durable().is_none() && !client.info().await?.saving {
                     client.background_save().await?;
@@ -84,14 +84,10 @@ impl AgentHost {
 
 impl LocalMember {
     /// Sends a request to each replica that has run. Returns whether any has keys. One that is down keeps its files when it starts.
-    pub(super) async fn ask_replicas(
-        &self,
-        shard: &Shard,
-        request: PrimaryToReplicaRequest,
-    ) -> bool {
+    pub(super) async fn ask_replicas(&self, shard: &Shard, request: PreserveDataRequest) -> bool {
         let replicas = shard
             .replicas()
-            .filter(|(_, it)| it.state == MemberState::Running);
+            .filter(|(_, it)| it.state == MemberLifecycleState::Running);
         let asks = replicas.map(async |(member, record)| {
             let (node, caller) = record.node.as_ref().zip(self.host.caller.as_ref())?;
             let address = self

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use quorate_control::refuses;
-use quorate_engines::redis::ReplicaInfo;
+use quorate_engines::redis::ReplicaLinkStatus;
 
 use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
@@ -33,7 +33,7 @@ pub(crate) struct PrimaryDeathDetector {
 
 impl PrimaryDeathDetector {
     /// Updates the detector of the primary's death from the replica's replication status.
-    pub(crate) async fn poll(&mut self, replica: Option<&ReplicaInfo>) {
+    pub(crate) async fn poll(&mut self, replica: Option<&ReplicaLinkStatus>) {
         let Some((primary, linked)) = replica.and_then(|r| Some((r.primary?, r.linked))) else {
             *self = PrimaryDeathDetector::default();
             return;

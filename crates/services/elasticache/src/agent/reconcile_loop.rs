@@ -1,16 +1,16 @@
 //! The reconcile loop of one member: reads the state, decides the next step and executes it, until the member is gone.
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, DrivenMember, ReconcileOutcome, Txn, key_of};
+use quorate_control::{CatalogError, MemberReconcileOutcome, ReconcilableMember, Txn, key_of};
 use quorate_engines::EngineError;
 use quorate_folders::EncryptionError;
 
 use crate::agent::member_state::LocalMember;
-use crate::agent::restore::RestoreError;
+use crate::agent::restore::SnapshotRestoreError;
 use crate::agent::start_failures::error_summary;
 use crate::decide::member::{MemberStep, decide_member};
 use crate::events;
-use crate::model::{Cache, EngineState, ParameterGroup, Snapshot, User, UserGroup};
+use crate::model::{Cache, ParameterGroup, ReportedEngineState, Snapshot, User, UserGroup};
 
 /// Why a reconcile step failed. The step is retried.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +23,7 @@ pub(crate) enum ReconcileError {
     Catalog(#[from] CatalogError),
     /// Restoring the cache's initial snapshot failed.
     #[error("the snapshot cannot be restored: {0}")]
-    Restore(#[from] RestoreError),
+    Restore(#[from] SnapshotRestoreError),
     /// This host lacks a prerequisite for running the engine.
     #[error("{0}")]
     Host(String),
@@ -38,10 +38,10 @@ impl From<EncryptionError> for ReconcileError {
     }
 }
 
-impl DrivenMember for LocalMember {
+impl ReconcilableMember for LocalMember {
     type Error = ReconcileError;
 
-    async fn poll(&mut self) -> Result<ReconcileOutcome, ReconcileError> {
+    async fn poll(&mut self) -> Result<MemberReconcileOutcome, ReconcileError> {
         self.encrypted_folder.unlock().await?;
         let ended = self.notice_exit();
         let Some(cache) = self.host.cache_of(&self.id)? else {
@@ -57,7 +57,7 @@ impl DrivenMember for LocalMember {
         };
         self.cache_id.clone_from(&cache.id);
         if self.stays_down(&cache.record, &shard).await {
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         if self.engine.is_none() {
             self.distrust_older_disk(&cache).await?;
@@ -80,7 +80,7 @@ impl DrivenMember for LocalMember {
             self.encrypted_folder.keep(&name, event).await?;
         }
         if self.cannot_restore(&cache.record, &shard, &record) {
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         }
         let facts = self.facts(&cache, &shard, &record).await?;
         let step = decide_member(&facts);
@@ -135,5 +135,5 @@ fn report_trouble(member: &mut LocalMember, e: &ReconcileError) {
         return;
     };
     // Report an engine that has been unresponsive for long as down.
-    member.send_report(shard, EngineState::Down, Some(error_summary(e)));
+    member.send_report(shard, ReportedEngineState::Down, Some(error_summary(e)));
 }

@@ -6,9 +6,9 @@ use futures_util::future::try_join_all;
 use quorate_control::refuses;
 
 use super::dead_or_busy::ANSWER_WAIT;
-use super::dependencies::AgentHost;
+use super::dependencies::SharedAgentContext;
 use super::reconcile_loop::ReconcileError;
-use crate::decide::promotion_safety::{InMemoryDataState, may_promote, witnesses};
+use crate::decide::promotion_safety::{ServerDataIntegrity, may_promote, witnesses};
 use crate::model::{Cache, Shard};
 
 pub(super) struct PreElectionSurvey {
@@ -18,7 +18,7 @@ pub(super) struct PreElectionSurvey {
     pub(super) furthest_offset: u64,
 }
 
-impl AgentHost {
+impl SharedAgentContext {
     pub(super) async fn survey_replicas(
         &self,
         cache: &Cache,
@@ -45,7 +45,7 @@ impl AgentHost {
             .map(|(_, (state, _))| *state)
             .collect();
         // Probing a silent primary's port takes a whole timeout, so do it only if the result matters.
-        let allows_election = may_promote(InMemoryDataState::Silent, &states)
+        let allows_election = may_promote(ServerDataIntegrity::Silent, &states)
             || may_promote(state_of_port(primary).await, &states);
         Ok(PreElectionSurvey {
             allows_election,
@@ -62,27 +62,27 @@ impl AgentHost {
         &self,
         cache: &Cache,
         at: SocketAddr,
-    ) -> Result<(InMemoryDataState, u64), ReconcileError> {
+    ) -> Result<(ServerDataIntegrity, u64), ReconcileError> {
         let client = self.peer_client(cache, at)?;
         Ok(
             match tokio::time::timeout(ANSWER_WAIT, client.info()).await {
                 Ok(Ok(info)) => match info.replica {
-                    Some(link) if link.was_linked => (InMemoryDataState::Intact, info.offset),
-                    Some(_) => (InMemoryDataState::Lost, info.offset),
+                    Some(link) if link.was_linked => (ServerDataIntegrity::Intact, info.offset),
+                    Some(_) => (ServerDataIntegrity::Lost, info.offset),
                     // This server has just been promoted to primary. It is no candidate in the election, so its offset counts as 0.
-                    None => (InMemoryDataState::Intact, 0),
+                    None => (ServerDataIntegrity::Intact, 0),
                 },
                 Ok(Err(_)) => (state_of_port(at).await, 0),
-                Err(_) => (InMemoryDataState::Silent, 0),
+                Err(_) => (ServerDataIntegrity::Silent, 0),
             },
         )
     }
 }
 
-async fn state_of_port(at: SocketAddr) -> InMemoryDataState {
+async fn state_of_port(at: SocketAddr) -> ServerDataIntegrity {
     if refuses(at).await {
-        InMemoryDataState::Lost
+        ServerDataIntegrity::Lost
     } else {
-        InMemoryDataState::Silent
+        ServerDataIntegrity::Silent
     }
 }

@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use quorate_control::StoredRecord;
-use quorate_engines::redis::{ClusterNode, ClusterNodeId, RedisClient, SetSlotState};
+use quorate_engines::redis::{RedisClient, RedisClusterNode, RedisClusterNodeId, SetSlotState};
 
 use crate::agent::desired_config::group_settings;
 use crate::agent::engine::RunningEngine;
@@ -22,7 +22,7 @@ use crate::decide::cluster_mode::MOVES_MAX;
 use crate::decide::memory_fit::{
     decide_space, free_memory, keep_slots, memory_limit, resharding_limit,
 };
-use crate::decide::slots::{slots_of, without};
+use crate::decide::slot_assignment::{slots_of, without};
 use crate::model::{self, Cache, SlotRange};
 
 /// The most non-empty slots that one step migrates, as each may have many keys.
@@ -65,9 +65,9 @@ pub(crate) struct SlotMigrationTarget {
 /// A slot migration from one engine to another.
 struct SlotMigration<'a> {
     from: &'a RedisClient,
-    from_id: &'a ClusterNodeId,
+    from_id: &'a RedisClusterNodeId,
     to: &'a SlotMigrationTarget,
-    to_id: &'a ClusterNodeId,
+    to_id: &'a RedisClusterNodeId,
     password: &'a str,
 }
 
@@ -76,9 +76,9 @@ impl LocalMember {
     pub(crate) async fn move_slots(
         &mut self,
         cache: &StoredRecord<Cache>,
-        nodes: &[ClusterNode],
+        nodes: &[RedisClusterNode],
         slots: &[u16],
-        to: &ClusterNodeId,
+        to: &RedisClusterNodeId,
         address: SocketAddr,
     ) -> Result<(), ReconcileError> {
         let kept = self.cluster.target.take().filter(|t| t.address == address);
@@ -105,7 +105,8 @@ impl LocalMember {
                 "the engine at {address} is not the intended target of the slots"
             )));
         };
-        let heard = |node: &ClusterNode| node.id == own.id && node.config_epoch >= own.config_epoch;
+        let heard =
+            |node: &RedisClusterNode| node.id == own.id && node.config_epoch >= own.config_epoch;
         if !seen_there.iter().any(heard) {
             return Err(ReconcileError::Host(format!(
                 "the engine at {address} has not seen this shard's last election: it would lose the slots again"
@@ -136,7 +137,7 @@ impl LocalMember {
         &self,
         cache: &Cache,
         step: &SlotMigration<'_>,
-        own: &ClusterNode,
+        own: &RedisClusterNode,
     ) -> Result<MigrationMemoryBudget, ReconcileError> {
         // A serverless cache's limit follows its data.
         if cache.settings.is_serverless() {
@@ -215,7 +216,7 @@ impl LocalMember {
     pub(crate) async fn claim_released_slots(
         &self,
         cache: &StoredRecord<Cache>,
-        nodes: &[ClusterNode],
+        nodes: &[RedisClusterNode],
         slots: &[SlotRange],
     ) -> Result<(), ReconcileError> {
         let Some(redis) = self.engine.as_ref().and_then(RunningEngine::redis) else {
@@ -238,8 +239,9 @@ impl LocalMember {
             let other = self.reach(&cache.record, address)?;
             let seen_there = other.client.cluster_nodes().await?;
             let there = seen_there.into_iter().find(|node| node.myself);
-            let gave =
-                |node: &ClusterNode| node.leads && !slots.iter().any(|slot| node.has_slot(*slot));
+            let gave = |node: &RedisClusterNode| {
+                node.leads && !slots.iter().any(|slot| node.has_slot(*slot))
+            };
             let Some(there) = there.filter(gave) else {
                 return Ok(());
             };
@@ -298,8 +300,8 @@ impl SlotMigration<'_> {
     async fn settle(
         &self,
         slots: &[u16],
-        there: &ClusterNode,
-        seen_there: &[ClusterNode],
+        there: &RedisClusterNode,
+        seen_there: &[RedisClusterNode],
     ) -> Result<Vec<u16>, ReconcileError> {
         // If the destination already owns a slot, the source has none of its keys left. An earlier migration was interrupted before
         // its last step, so only finish that.
@@ -319,7 +321,7 @@ impl SlotMigration<'_> {
 
     async fn space(
         &self,
-        own: &ClusterNode,
+        own: &RedisClusterNode,
         cache: &Cache,
         free: u64,
     ) -> Result<MigrationMemoryBudget, ReconcileError> {

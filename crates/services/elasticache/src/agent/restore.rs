@@ -15,8 +15,8 @@ use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::memory_fit::is_within_limit;
 use crate::decide::snapshot::decide_source;
 use crate::model::{
-    Cache, CacheStatus, DesiredState, EngineState, MemberState, Shard, ShardMember as MemberRecord,
-    Snapshot,
+    Cache, CacheStatus, DesiredCacheState, MemberLifecycleState, ReportedEngineState, Shard,
+    ShardMember as MemberRecord, Snapshot,
 };
 use crate::offerings::ConfigDirective;
 
@@ -25,7 +25,7 @@ const RESTORES_MAX: u32 = 5;
 
 /// Why a snapshot could not be fetched, or was rejected by the server.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum RestoreError {
+pub(crate) enum SnapshotRestoreError {
     #[error(transparent)]
     Archive(#[from] ArchiveError),
     #[error(transparent)]
@@ -40,14 +40,14 @@ pub(crate) enum RestoreError {
     DoesNotFit(String),
 }
 
-impl RestoreError {
+impl SnapshotRestoreError {
     /// Whether the error is permanent, so that retrying the snapshot's restore would fail too.
     fn is_final(&self) -> bool {
         matches!(
             self,
-            RestoreError::NoArchive(_)
-                | RestoreError::DoesNotFit(_)
-                | RestoreError::Archive(
+            SnapshotRestoreError::NoArchive(_)
+                | SnapshotRestoreError::DoesNotFit(_)
+                | SnapshotRestoreError::Archive(
                     ArchiveError::NotFound { .. }
                         | ArchiveError::Corrupt { .. }
                         | ArchiveError::BadName { .. }
@@ -62,7 +62,7 @@ pub(crate) fn initial_snapshot<'a>(
     member: &MemberRecord,
     leads: bool,
 ) -> Option<&'a str> {
-    let first = leads && member.state == MemberState::Placed && cache.has_snapshots();
+    let first = leads && member.state == MemberLifecycleState::Placed && cache.has_snapshots();
     cache.restore_from.as_deref().filter(|_| first)
 }
 
@@ -80,7 +80,10 @@ pub(crate) fn lift_memory_limit(cache: &Cache, directives: &mut [ConfigDirective
 
 impl RunningEngine {
     /// Ends this engine, and fails, if the keys that it has loaded do not fit a memory limit.
-    pub(crate) async fn end_unless_within(&self, limit: Option<u64>) -> Result<(), RestoreError> {
+    pub(crate) async fn end_unless_within(
+        &self,
+        limit: Option<u64>,
+    ) -> Result<(), SnapshotRestoreError> {
         let fits = self.require_fit(limit).await;
         if fits.is_err() {
             self.process().kill().await;
@@ -88,7 +91,7 @@ impl RunningEngine {
         fits
     }
 
-    async fn require_fit(&self, limit: Option<u64>) -> Result<(), RestoreError> {
+    async fn require_fit(&self, limit: Option<u64>) -> Result<(), SnapshotRestoreError> {
         let Some((redis, limit)) = self.redis().zip(limit) else {
             return Ok(());
         };
@@ -96,7 +99,7 @@ impl RunningEngine {
         if is_within_limit(bytes, limit) {
             return Ok(());
         }
-        Err(RestoreError::DoesNotFit(format!(
+        Err(SnapshotRestoreError::DoesNotFit(format!(
             "the node has insufficient memory: a shard's keys take {} MiB of {} MiB. Restore it into a larger cache",
             bytes.div_ceil(1 << 20),
             limit >> 20
@@ -114,11 +117,15 @@ impl LocalMember {
         record: &MemberRecord,
     ) -> bool {
         let waits = cache.status == CacheStatus::RestoreFailed
-            && cache.desired == DesiredState::Running
-            && record.state == MemberState::Placed
+            && cache.desired == DesiredCacheState::Running
+            && record.state == MemberLifecycleState::Placed
             && self.engine.is_none();
         if waits {
-            self.send_report(shard, EngineState::Down, cache.status_detail.clone());
+            self.send_report(
+                shard,
+                ReportedEngineState::Down,
+                cache.status_detail.clone(),
+            );
         }
         waits
     }
@@ -138,15 +145,15 @@ impl LocalMember {
         }
     }
 
-    async fn lay_down(&self, cache: &Cache, name: &str) -> Result<(), RestoreError> {
+    async fn lay_down(&self, cache: &Cache, name: &str) -> Result<(), SnapshotRestoreError> {
         let archive = self.host.archive.as_ref();
-        let archive =
-            archive.ok_or_else(|| RestoreError::NoArchive(self.host.config.node.to_string()))?;
+        let archive = archive
+            .ok_or_else(|| SnapshotRestoreError::NoArchive(self.host.config.node.to_string()))?;
         let snapshot = self.host.catalog.read::<Snapshot>(name).await?;
-        let gone = || RestoreError::DoesNotFit(String::from("it no longer exists"));
+        let gone = || SnapshotRestoreError::DoesNotFit(String::from("it no longer exists"));
         let snapshot = snapshot.ok_or_else(gone)?;
         let source = decide_source(cache, self.id.shard, &snapshot.record);
-        let Some((object, bytes)) = source.map_err(RestoreError::DoesNotFit)? else {
+        let Some((object, bytes)) = source.map_err(SnapshotRestoreError::DoesNotFit)? else {
             return Ok(());
         };
         let object: ObjectName = object.parse()?;
@@ -154,7 +161,7 @@ impl LocalMember {
         let fetched = self.root.join("restore.rdb");
         let info = archive.fetch_file(&object, &fetched, None).await?;
         if info.size_bytes != bytes {
-            return Err(RestoreError::DoesNotFit(format!(
+            return Err(SnapshotRestoreError::DoesNotFit(format!(
                 "the object `{object}` has {} bytes, but the snapshot records {bytes}",
                 info.size_bytes
             )));
@@ -163,16 +170,16 @@ impl LocalMember {
         let doing = format!("put {} in its place", fetched.display());
         let placed = fs::rename(&fetched, paths.rdb())
             .and_then(|()| fs::File::open(paths.data())?.sync_all());
-        placed.map_err(|source| RestoreError::Io { doing, source })
+        placed.map_err(|source| SnapshotRestoreError::Io { doing, source })
     }
 
     /// Counts a failed restore. Marks the cache as failed after too many attempts, or after a permanent error.
     pub(crate) async fn note_restore_failure(
         &mut self,
         cache: &StoredRecord<Cache>,
-        error: RestoreError,
+        error: SnapshotRestoreError,
     ) -> Result<(), ReconcileError> {
-        if matches!(error, RestoreError::Catalog(_)) {
+        if matches!(error, SnapshotRestoreError::Catalog(_)) {
             return Err(error.into());
         }
         self.restore_failures += 1;

@@ -8,18 +8,18 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
-use quorate_disposal::{CopyOwner, DisposalReason, RetiredCopies};
+use quorate_disposal::{CopyOwner, DisposalReason, RetiredCopyStore};
 use quorate_engines::redis::{
-    RedisConfig, RedisFeatures, RedisPaths, RedisServer, RedisTls, SLOTS,
+    RedisConfig, RedisOptionalFeatures, RedisPaths, RedisServer, RedisTlsMode, SLOTS,
 };
 use quorate_engines::{CgroupLimits, EngineError, blocking};
 use quorate_folders::EncryptedFolder;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
-use crate::agent::dependencies::AgentHost;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::desired_config;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::model::{Cache, ShardNumber, SlotRange, Snapshot, SnapshotSource, SnapshotStatus};
+use crate::model::{Cache, ShardNumber, SlotRange, Snapshot, SnapshotStatus, SnapshotTrigger};
 
 /// The RPC method. It takes a cache's id, the time at which the copy was retired, and the snapshot's name.
 pub const RETIRED_SNAPSHOT_METHOD: &str = "cache.retired-snapshot";
@@ -29,11 +29,11 @@ const FOLDER: &str = "retired";
 const LOAD_TIMEOUT: Duration = Duration::from_secs(3_600);
 const SHARD: ShardNumber = ShardNumber(1);
 
-pub(super) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(super) fn route(host: &Arc<SharedAgentContext>, router: &mut RpcRouter) {
     let (host, turn) = (host.clone(), Arc::new(tokio::sync::Mutex::new(())));
     router.on(
         RETIRED_SNAPSHOT_METHOD,
-        move |_: RpcPeer, (id, at, name): (String, UnixMillis, String)| {
+        move |_: AuthenticatedRpcCaller, (id, at, name): (String, UnixMillis, String)| {
             let (host, turn) = (host.clone(), turn.clone());
             // It goes on without its caller, so that it removes its folder.
             let task = tokio::spawn(async move {
@@ -53,7 +53,7 @@ fn refusal(why: impl std::fmt::Display) -> ReconcileError {
     ReconcileError::Host(format!("{why}"))
 }
 
-impl AgentHost {
+impl SharedAgentContext {
     async fn take_retired(
         &self,
         id: &str,
@@ -68,7 +68,7 @@ impl AgentHost {
         if self.catalog.read::<Snapshot>(name).await?.is_some() {
             return Err(refusal("a snapshot has that name already"));
         }
-        let copies = RetiredCopies::beside(&self.config.folder).list();
+        let copies = RetiredCopyStore::beside(&self.config.folder).list();
         let mut copies = copies
             .map_err(EngineError::io("list the retired copies"))?
             .into_iter();
@@ -125,13 +125,13 @@ impl AgentHost {
         let databases = directives.into_iter().filter(|it| it.name == "databases");
         let config = RedisConfig {
             listen: SocketAddr::new(self.config.engine_ip, 0),
-            tls: RedisTls::Off,
+            tls: RedisTlsMode::Off,
             primary: None,
             cluster: None,
             hides_config: false,
             inner_password: cache.inner_password.clone(),
             parameters: databases.map(|it| (it.name, it.value)).collect(),
-            extras: RedisFeatures {
+            extras: RedisOptionalFeatures {
                 is_fronted: true,
                 log_sync: None,
                 module: host.install.json_module(),
@@ -172,7 +172,7 @@ impl AgentHost {
             settings: cache.record.settings.clone(),
             // A disaster's recovery prefers originals to copies, and this one is older than its date, and has one shard only.
             copied_from: Some(format!("retired-{}", at.0)),
-            source: SnapshotSource::Manual,
+            source: SnapshotTrigger::Manual,
             status: SnapshotStatus::Available,
             created_at: UnixMillis::now(),
             shards: Vec::new(),

@@ -11,16 +11,16 @@ use quorate_base::UnixMillis;
 use quorate_control::StoredRecord;
 use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, RedisPaths};
 use quorate_engines::{EngineError, blocking};
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
 use crate::agent::assignment::MemberId;
 use crate::agent::data_file_check::damage_in;
-use crate::agent::dependencies::AgentHost;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::events;
 use crate::model::{Cache, MemberNumber, ShardNumber};
 
-/// The RPC method. It takes a cache's resource id and whether to scrub first, and returns a [`DataCopyState`] for each member here.
+/// The RPC method. It takes a cache's resource id and whether to scrub first, and returns a [`MemberCopyInspection`] for each member here.
 pub const COPY_METHOD: &str = "cache.copies";
 
 /// Nodes that restart more often than the scrub interval must still scrub.
@@ -30,7 +30,7 @@ const CONFIRM_AFTER: Duration = Duration::from_secs(6);
 
 /// The last scrub of a member since its node started.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct CacheScrub {
+pub struct LastMemberScrub {
     /// When it began.
     pub began_at: UnixMillis,
     /// Its finding.
@@ -39,7 +39,7 @@ pub struct CacheScrub {
 
 /// The state of one member's copy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct DataCopyState {
+pub struct MemberCopyInspection {
     /// Its shard.
     pub shard: ShardNumber,
     /// Its number there.
@@ -49,14 +49,14 @@ pub struct DataCopyState {
     /// Whether its engine answers as a primary.
     pub leads: bool,
     /// Its last scrub.
-    pub scrub: Option<CacheScrub>,
+    pub scrub: Option<LastMemberScrub>,
 }
 
-pub(super) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(super) fn route(host: &Arc<SharedAgentContext>, router: &mut RpcRouter) {
     let host = host.clone();
     router.on(
         COPY_METHOD,
-        move |_: RpcPeer, (id, scrubs): (String, bool)| {
+        move |_: AuthenticatedRpcCaller, (id, scrubs): (String, bool)| {
             let host = host.clone();
             async move {
                 host.describe_copies(&id, scrubs)
@@ -67,12 +67,12 @@ pub(super) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
     );
 }
 
-impl AgentHost {
+impl SharedAgentContext {
     async fn describe_copies(
         &self,
         resource_id: &str,
         scrubs: bool,
-    ) -> Result<Vec<DataCopyState>, ReconcileError> {
+    ) -> Result<Vec<MemberCopyInspection>, ReconcileError> {
         let mut copies = Vec::new();
         for id in self
             .placed()?
@@ -91,7 +91,7 @@ impl AgentHost {
                 .await
                 .ok()
                 .filter(|it| !it.loading);
-            copies.push(DataCopyState {
+            copies.push(MemberCopyInspection {
                 shard: id.shard,
                 member: id.member,
                 offset: info.as_ref().map(|it| it.offset),
@@ -145,7 +145,7 @@ impl AgentHost {
                     self.scrubs.send_modify(|all| {
                         drop(all.insert(
                             id,
-                            CacheScrub {
+                            LastMemberScrub {
                                 began_at,
                                 damage: None,
                             },
@@ -189,7 +189,7 @@ impl AgentHost {
             .map(|why| format!("its engine does not start: {why}"));
         let damage = damage.or(failure);
         self.scrubs
-            .send_modify(|all| drop(all.insert(id.clone(), CacheScrub { began_at, damage })));
+            .send_modify(|all| drop(all.insert(id.clone(), LastMemberScrub { began_at, damage })));
         Ok(())
     }
 

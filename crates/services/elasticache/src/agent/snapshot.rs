@@ -13,7 +13,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_archive::{Archive, ArchiveError, ObjectInfo, ObjectName};
+use quorate_archive::{Archive, ArchiveError, ObjectFingerprint, ObjectName};
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{CatalogError, StoredRecord};
 use quorate_engines::EngineError;
@@ -23,9 +23,9 @@ use tokio::time::Instant;
 
 use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::agent::{engine, memcached};
+use crate::agent::{engine, memcached_admin};
 use crate::model::{
-    Cache, CacheKind, CacheOperation, DesiredState, Shard, Snapshot, SnapshotStatus,
+    Cache, CacheKind, DesiredCacheState, QueuedCacheOperation, Shard, Snapshot, SnapshotStatus,
 };
 
 /// The timeout for writing an RDB file. It covers a background save that is already in progress, and then the snapshot's own.
@@ -67,13 +67,13 @@ enum SnapshotAttemptError {
 }
 
 /// The task that takes a snapshot. It is cancelled when dropped.
-pub(crate) struct SnapshotTask {
+pub(crate) struct ShardSnapshotTask {
     name: String,
     attempt: u32,
     object: String,
     /// The task knows this epoch's roles, and begins anew after a failover.
     epoch: Epoch,
-    task: JoinSet<Result<ObjectInfo, SnapshotAttemptError>>,
+    task: JoinSet<Result<ObjectFingerprint, SnapshotAttemptError>>,
 }
 
 impl LocalMember {
@@ -88,11 +88,12 @@ impl LocalMember {
             return Ok(());
         };
         let object = snapshot.record.object(&snapshot.id, self.id.shard, attempt);
-        let same =
-            |taking: &&mut SnapshotTask| taking.object == object && taking.epoch == shard.epoch;
+        let same = |taking: &&mut ShardSnapshotTask| {
+            taking.object == object && taking.epoch == shard.epoch
+        };
         let Some(taking) = self.taking.as_mut().filter(same) else {
             tracing::info!(cache = %cache.id, snapshot = %snapshot.id, attempt, "a snapshot is taken");
-            self.taking = Some(SnapshotTask {
+            self.taking = Some(ShardSnapshotTask {
                 task: self.spawn_take(&cache.record, shard, &object)?,
                 name: snapshot.id,
                 attempt,
@@ -119,9 +120,11 @@ impl LocalMember {
         cache: &Cache,
     ) -> Result<Option<(StoredRecord<Snapshot>, u32)>, CatalogError> {
         let name = match (&cache.desired, cache.orders.first()) {
-            (DesiredState::Deleted { final_snapshot }, _) => final_snapshot.as_ref(),
-            (DesiredState::Running, Some(CacheOperation::Snapshot { name, .. })) => Some(name),
-            (DesiredState::Running, _) => None,
+            (DesiredCacheState::Deleted { final_snapshot }, _) => final_snapshot.as_ref(),
+            (DesiredCacheState::Running, Some(QueuedCacheOperation::Snapshot { name, .. })) => {
+                Some(name)
+            }
+            (DesiredCacheState::Running, _) => None,
         };
         let Some(name) = name else {
             return Ok(None);
@@ -143,7 +146,7 @@ impl LocalMember {
         cache: &Cache,
         shard: &Shard,
         object: &str,
-    ) -> Result<JoinSet<Result<ObjectInfo, SnapshotAttemptError>>, ReconcileError> {
+    ) -> Result<JoinSet<Result<ObjectFingerprint, SnapshotAttemptError>>, ReconcileError> {
         let paths = self.paths()?;
         let client = RedisClient::new(paths.socket(), AGENT_ACCOUNT, &cache.inner_password)?;
         let leads = shard.primary == Some(self.id.member);
@@ -159,7 +162,7 @@ impl LocalMember {
                 .as_ref()
                 .and_then(|engine| match &engine.server {
                     engine::CacheServerProcess::Memcached(server) => {
-                        Some(memcached::socket_of(server).to_owned())
+                        Some(memcached_admin::socket_of(server).to_owned())
                     }
                     engine::CacheServerProcess::Redis(_) => None,
                 }),
@@ -183,8 +186,8 @@ impl LocalMember {
         &self,
         cache: &StoredRecord<Cache>,
         shard: &Shard,
-        taking: &SnapshotTask,
-        result: Result<ObjectInfo, SnapshotAttemptError>,
+        taking: &ShardSnapshotTask,
+        result: Result<ObjectFingerprint, SnapshotAttemptError>,
     ) -> Result<(), ReconcileError> {
         let number = self.id.shard;
         let member = self.id.member;
@@ -252,7 +255,7 @@ impl SnapshotSourceServer {
         &self,
         archive: &Archive,
         object: &ObjectName,
-    ) -> Result<ObjectInfo, SnapshotAttemptError> {
+    ) -> Result<ObjectFingerprint, SnapshotAttemptError> {
         match archive.head(object).await {
             Err(ArchiveError::NotFound { .. }) => {}
             // The snapshot's object exists already, so this agent uploaded it before a restart. Its name is unique to this cache
@@ -282,7 +285,7 @@ impl SnapshotSourceServer {
     /// Makes the server save, and returns once a file begun after that command is hard-linked.
     async fn save(&self) -> Result<(), SnapshotAttemptError> {
         if let Some(socket) = &self.memcached {
-            return memcached::save(socket, &self.link)
+            return memcached_admin::save(socket, &self.link)
                 .await
                 .map_err(io_error("save the items"));
         }
@@ -330,7 +333,7 @@ impl SnapshotSourceServer {
 
     /// Waits until the Redis server has its shard's current data, and starts a background save. Returns the server's run id, and
     /// the inode and modification time of its previous RDB file.
-    async fn begin(&self) -> Result<(String, Option<FileIdentity>), SnapshotAttemptError> {
+    async fn begin(&self) -> Result<(String, Option<FileChangeStamp>), SnapshotAttemptError> {
         let offset_min = self.primary_offset().await.unwrap_or(0);
         let mut unfit_since = Instant::now();
         loop {
@@ -357,10 +360,10 @@ impl SnapshotSourceServer {
 }
 
 /// A file's inode number, and its modification time in seconds and nanoseconds.
-type FileIdentity = (u64, i64, i64);
+type FileChangeStamp = (u64, i64, i64);
 
 /// Distinguishes an RDB file from its replacement: a server writes a new file and renames it.
-fn identity(rdb: &Path) -> Result<Option<FileIdentity>, SnapshotAttemptError> {
+fn identity(rdb: &Path) -> Result<Option<FileChangeStamp>, SnapshotAttemptError> {
     match fs::symlink_metadata(rdb) {
         Ok(found) => Ok(Some((found.ino(), found.mtime(), found.mtime_nsec()))),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),

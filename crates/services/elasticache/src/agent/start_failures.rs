@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use quorate_base::Backoff;
 use quorate_control::StoredRecord;
-use quorate_engines::{EngineError, ExitKind};
+use quorate_engines::{EngineError, EngineExitKind};
 
 use crate::agent::desired_config;
 use crate::agent::member_state::LocalMember;
@@ -30,7 +30,7 @@ const CHARACTERS_MAX: usize = 400;
 
 /// The settings that a cache server was started with, limited to those that users can change.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct StartSettings {
+struct UserStartSettings {
     directives: Vec<ConfigDirective>,
     version: String,
     restarts: u32,
@@ -47,7 +47,7 @@ pub(crate) struct FailedStarts {
     is_notified: bool,
     /// Whether the member has already given up its files for these failures.
     is_emptied: bool,
-    given: StartSettings,
+    given: UserStartSettings,
 }
 
 impl LocalMember {
@@ -155,8 +155,12 @@ impl LocalMember {
         }
     }
 
-    fn given(&self, cache: &Cache, record: &MemberRecord) -> Result<StartSettings, ReconcileError> {
-        Ok(StartSettings {
+    fn given(
+        &self,
+        cache: &Cache,
+        record: &MemberRecord,
+    ) -> Result<UserStartSettings, ReconcileError> {
+        Ok(UserStartSettings {
             directives: desired_config::directives(
                 cache,
                 &desired_config::group_settings(self.host.catalog.view(), cache)?,
@@ -169,10 +173,10 @@ impl LocalMember {
 }
 
 /// Why an engine that had just started has ended, if it ended by itself.
-pub(crate) fn early_end(exit: &ExitKind, ran: Duration) -> Option<String> {
+pub(crate) fn early_end(exit: &EngineExitKind, ran: Duration) -> Option<String> {
     let why = match exit {
-        ExitKind::Crashed { exit, log_tail } => format!("{exit}: {}", last_words(log_tail)),
-        ExitKind::NoSpace(_) => exit.to_string(),
+        EngineExitKind::Crashed { exit, log_tail } => format!("{exit}: {}", last_words(log_tail)),
+        EngineExitKind::NoSpace(_) => exit.to_string(),
         _ => return None,
     };
     (ran < STARTED_AFTER).then_some(why)
@@ -224,7 +228,7 @@ mod tests {
 
     #[test]
     fn only_an_engine_that_ended_by_itself_soon_has_failed() {
-        let crashed = ExitKind::Crashed {
+        let crashed = EngineExitKind::Crashed {
             exit: String::from("exit status 1"),
             log_tail: String::from("Bad file format"),
         };
@@ -232,6 +236,6 @@ mod tests {
         let reported = early_end(&crashed, soon);
         assert_eq!(reported.as_deref(), Some("exit status 1: Bad file format"));
         assert_eq!(early_end(&crashed, STARTED_AFTER), None);
-        assert_eq!(early_end(&ExitKind::Killed, soon), None);
+        assert_eq!(early_end(&EngineExitKind::Killed, soon), None);
     }
 }

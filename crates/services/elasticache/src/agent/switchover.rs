@@ -12,7 +12,7 @@ use crate::agent::engine::RunningEngine;
 use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::events;
-use crate::model::{Cache, NodeSentinels, PlannedSwitchover, Shard};
+use crate::model::{Cache, NodeSentinelAddresses, PlannedSwitchover, Shard};
 
 /// The timeout for the Sentinels to stop monitoring. There is no automatic failover meanwhile, so this phase must be bounded.
 const RELEASE_MAX_MS: u64 = 10_000;
@@ -53,7 +53,7 @@ impl LocalMember {
     }
 
     fn all_released(&self, coordinated: &PlannedSwitchover) -> Result<bool, CatalogError> {
-        let sentinels = self.host.catalog.view().list::<NodeSentinels>()?;
+        let sentinels = self.host.catalog.view().list::<NodeSentinelAddresses>()?;
         let mut nodes = sentinels.iter();
         Ok(nodes.all(|s| coordinated.released.iter().any(|n| n.as_str() == s.id)))
     }

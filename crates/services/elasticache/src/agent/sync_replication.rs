@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use quorate_base::{Epoch, UnixMillis};
-use quorate_cache_front::DurabilityRole;
+use quorate_cache_front::EngineReplicationRole;
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_engines::redis::RedisServerInfo;
 
@@ -27,13 +27,13 @@ use crate::offerings::ConfigDirective;
 /// How long a replica may delay the primary's writes while it is being added to the in-sync replicas.
 const JOIN_MAX: Duration = Duration::from_secs(1);
 
-type ReplicaSet = BTreeSet<MemberNumber>;
+type ReplicaNumbers = BTreeSet<MemberNumber>;
 
 /// A durable cache member's synchronous replication state, kept while its engine runs.
 #[derive(Default)]
 pub(crate) struct SyncReplicationState {
     /// On a primary: the epoch and the in-sync replicas that it last wrote to the catalog.
-    recorded: Option<(Epoch, ReplicaSet)>,
+    recorded: Option<(Epoch, ReplicaNumbers)>,
     /// The primary's count of full resyncs when its replicas' append-only files were last checked for completeness.
     full_copies: u64,
     /// On a replica: the epoch and the primary's address that were last given to its front proxy.
@@ -48,17 +48,17 @@ impl SyncReplicationState {
 }
 
 impl RunningEngine {
-    fn set_front_duty(&self, duty: DurabilityRole) {
+    fn set_front_duty(&self, duty: EngineReplicationRole) {
         if let Some(open) = &self.front {
             open.front.set_duty(duty);
         }
     }
 
-    fn wait_for(&self, shard: &Shard, replicas: &ReplicaSet) {
+    fn wait_for(&self, shard: &Shard, replicas: &ReplicaNumbers) {
         let members = replicas
             .iter()
             .filter_map(|number| shard.members.get(number));
-        self.set_front_duty(DurabilityRole::Lead {
+        self.set_front_duty(EngineReplicationRole::Lead {
             epoch: shard.epoch.0,
             replicas: members.filter_map(|member| member.address).collect(),
             full_copies: self.sync.full_copies,
@@ -113,7 +113,7 @@ impl LocalMember {
         if let Some(primary) = primary.filter(|at| engine.sync.follows != Some((shard.epoch, *at)))
         {
             let client = Arc::new(self.host.peer_client(&cache.record, primary)?);
-            engine.set_front_duty(DurabilityRole::Follow {
+            engine.set_front_duty(EngineReplicationRole::Follow {
                 epoch: shard.epoch.0,
                 primary,
                 confirm: Arc::new(move || {
@@ -179,9 +179,9 @@ impl LocalMember {
         &self,
         cache: &Cache,
         shard: &Shard,
-        replicas: ReplicaSet,
-        trusted: &ReplicaSet,
-    ) -> Result<ReplicaSet, ReconcileError> {
+        replicas: ReplicaNumbers,
+        trusted: &ReplicaNumbers,
+    ) -> Result<ReplicaNumbers, ReconcileError> {
         let mut requested = Vec::new();
         for number in &replicas - trusted {
             if let Some(at) = shard.members[&number].address {
@@ -201,7 +201,7 @@ impl LocalMember {
         &mut self,
         cache: &StoredRecord<Cache>,
         shard: &Shard,
-        replicas: &ReplicaSet,
+        replicas: &ReplicaNumbers,
     ) -> Result<bool, ReconcileError> {
         // Clear the cached in-sync set first. Unless the catalog write below is known to succeed, the next poll then repeats it.
         if let Some(engine) = &mut self.engine {

@@ -2,8 +2,8 @@
 
 use quorate_base::{AccountId, Arn, Revision};
 use quorate_control::{Catalog, EndpointAddress, Record, StoredRecord, Txn, retry};
-use quorate_wire::parameters::ActionRequest;
 use quorate_wire::query::QueryParams;
+use quorate_wire::request_parameters::QueryActionParams;
 
 use crate::api::region::ElastiCacheRegion;
 use crate::api::{ElastiCacheError, ErrorResourceKind, Result};
@@ -103,8 +103,8 @@ impl RequestContext<'_> {
     }
 
     /// The action and its parameters, in the form that the shared parameter tables take for validating and storing them.
-    pub(crate) fn request(&self) -> ActionRequest<'_> {
-        ActionRequest {
+    pub(crate) fn request(&self) -> QueryActionParams<'_> {
+        QueryActionParams {
             action: self.action,
             params: self.params.clone(),
         }

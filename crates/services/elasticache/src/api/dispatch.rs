@@ -2,8 +2,9 @@
 
 use crate::api::request_params::TABLES;
 use crate::api::{
-    ElastiCacheError, Reply, RequestContext, cache_cluster, engines, event, node_type,
-    parameter_group, replication_group, serverless, snapshot, subnet_group, tags, user,
+    ElastiCacheError, Reply, RequestContext, cache_cluster, engines, event,
+    node_type_modifications, parameter_group, replication_group, serverless, snapshot,
+    subnet_group, tags, user,
 };
 
 /// Carries out one action.
@@ -26,7 +27,7 @@ pub(crate) async fn dispatch(action: &str, context: &RequestContext<'_>) -> Repl
         "ModifyCacheCluster" => cache_cluster::modify(context).await,
         "RebootCacheCluster" => cache_cluster::reboot(context).await,
         "DeleteCacheCluster" => cache_cluster::delete(context).await,
-        "ListAllowedNodeTypeModifications" => node_type::list_allowed(context).await,
+        "ListAllowedNodeTypeModifications" => node_type_modifications::list_allowed(context).await,
 
         "CreateServerlessCache" => serverless::create(context).await,
         "DescribeServerlessCaches" => serverless::describe(context).await,

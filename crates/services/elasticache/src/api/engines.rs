@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::{NodeId, ZoneName};
 use quorate_control::StoredRecord;
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::api::{ElastiCacheError, Reply, RequestContext, Result};
@@ -280,7 +280,7 @@ pub(crate) fn engine(name: &str) -> Result<CacheEngine> {
 /// `DescribeCacheEngineVersions`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     let engines = AvailableEngines::read(context).await?;
     let default_only = context.params.flag("DefaultOnly")?;
     let mut rows: Vec<(CacheEngine, String, String)> = Vec::new();

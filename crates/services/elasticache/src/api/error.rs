@@ -5,9 +5,9 @@
 use http::StatusCode;
 
 use quorate_base::RegionName;
-use quorate_control::{CatalogError, MaybeConflict};
-use quorate_kms::KeyError;
-use quorate_wire::error::{INTERNAL, InputError, UNAVAILABLE, absent, bad};
+use quorate_control::{CatalogError, ConflictAwareError};
+use quorate_kms::KeyUseError;
+use quorate_wire::error::{INTERNAL, ParameterError, UNAVAILABLE, absent, bad};
 use quorate_wire::error_table;
 use quorate_wire::query::QueryError;
 use quorate_wire::xml::XmlElement;
@@ -81,13 +81,13 @@ pub(crate) fn invalid<T>(why: impl Into<String>) -> Result<T> {
     Err(ElastiCacheError::InvalidValue(why.into()))
 }
 
-impl From<InputError> for ElastiCacheError {
-    fn from(error: InputError) -> Self {
+impl From<ParameterError> for ElastiCacheError {
+    fn from(error: ParameterError) -> Self {
         match error {
-            InputError::Query(error) => Self::Query(error),
-            InputError::Invalid(why) => Self::InvalidValue(why),
-            InputError::Refused(why) => Self::InvalidCombination(why),
-            InputError::TooManyTags => Self::TagQuota,
+            ParameterError::Query(error) => Self::Query(error),
+            ParameterError::Invalid(why) => Self::InvalidValue(why),
+            ParameterError::Refused(why) => Self::InvalidCombination(why),
+            ParameterError::TooManyTags => Self::TagQuota,
         }
     }
 }
@@ -98,16 +98,16 @@ impl From<CatalogError> for ElastiCacheError {
     }
 }
 
-impl From<KeyError> for ElastiCacheError {
-    fn from(error: KeyError) -> Self {
+impl From<KeyUseError> for ElastiCacheError {
+    fn from(error: KeyUseError) -> Self {
         match error {
-            KeyError::Locked(_) => Self::InvalidKey(error.to_string()),
-            KeyError::Catalog(error) => Self::Catalog(error),
+            KeyUseError::Locked(_) => Self::InvalidKey(error.to_string()),
+            KeyUseError::Catalog(error) => Self::Catalog(error),
         }
     }
 }
 
-impl MaybeConflict for ElastiCacheError {
+impl ConflictAwareError for ElastiCacheError {
     fn is_conflict(&self) -> bool {
         matches!(self, Self::Catalog(e) if e.is_conflict())
     }

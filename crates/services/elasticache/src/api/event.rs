@@ -3,11 +3,11 @@
 use quorate_base::UnixMillis;
 use quorate_control::StoredRecord;
 use quorate_wire::event_time_range::read_period;
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::api::{Reply, RequestContext, invalid};
-use crate::model::{Event, EventSource};
+use crate::model::{CacheEventSourceType, Event};
 
 /// The `SourceType` values that clients may filter by. Those for resources that Quorate lacks never match.
 const SOURCE_TYPES: [&str; 9] = [
@@ -25,7 +25,7 @@ const SOURCE_TYPES: [&str; 9] = [
 /// `DescribeEvents`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     let period = read_period(params, UnixMillis::now())?;
     let source_type = params.text("SourceType");
     if let Some(unknown) = source_type.filter(|requested| !SOURCE_TYPES.contains(requested)) {
@@ -55,14 +55,14 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     )
 }
 
-fn word(source: EventSource) -> &'static str {
+fn word(source: CacheEventSourceType) -> &'static str {
     match source {
-        EventSource::CacheCluster => "cache-cluster",
-        EventSource::CacheParameterGroup => "cache-parameter-group",
-        EventSource::CacheSubnetGroup => "cache-subnet-group",
-        EventSource::ReplicationGroup => "replication-group",
-        EventSource::ServerlessCache => "serverless-cache",
-        EventSource::User => "user",
-        EventSource::UserGroup => "user-group",
+        CacheEventSourceType::CacheCluster => "cache-cluster",
+        CacheEventSourceType::CacheParameterGroup => "cache-parameter-group",
+        CacheEventSourceType::CacheSubnetGroup => "cache-subnet-group",
+        CacheEventSourceType::ReplicationGroup => "replication-group",
+        CacheEventSourceType::ServerlessCache => "serverless-cache",
+        CacheEventSourceType::User => "user",
+        CacheEventSourceType::UserGroup => "user-group",
     }
 }

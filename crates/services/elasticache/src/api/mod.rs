@@ -11,7 +11,7 @@ mod engines;
 mod error;
 mod event;
 mod model;
-mod node_type;
+mod node_type_modifications;
 mod notification;
 mod parameter_group;
 mod permission_rules;

@@ -1,6 +1,6 @@
 //! The messages that ElastiCache publishes to SNS.
 
-use quorate_wire::parameters::ParameterRecord;
+use quorate_wire::request_parameters::ParameterBackedRecord;
 use serde_json::{Value, json};
 
 use crate::model::{CacheSettings, Event};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryError;
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
@@ -17,7 +17,7 @@ use crate::api::{
     ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, refused,
     validation,
 };
-use crate::model::{Cache, MemberState, ParameterGroup, ShardMember, settings_digest};
+use crate::model::{Cache, MemberLifecycleState, ParameterGroup, ShardMember, settings_digest};
 use crate::offerings::{ParameterDefinition, find_parameter, parameters_of};
 
 /// How many parameters one call may change.
@@ -114,7 +114,7 @@ pub(crate) fn apply_status(
         .read::<ParameterGroup>(&cache.settings.parameter_group)
     {
         // A cache node that has not started yet counts as in sync: it will get all parameters at its first start.
-        _ if member.state == MemberState::Placed => "in-sync",
+        _ if member.state == MemberLifecycleState::Placed => "in-sync",
         Ok(group) => member.parameters.status(
             &group
                 .map(|group| settings_digest(&group.record.settings))
@@ -153,7 +153,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeCacheParameterGroups`.
 pub(crate) async fn describe_groups(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let groups = match context.params.text("CacheParameterGroupName") {
         Some(name) => vec![find(context, name).await?],
         None => {
@@ -174,7 +174,7 @@ pub(crate) async fn describe_groups(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeCacheParameters`.
 pub(crate) async fn describe_parameters(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let source = validation::word(&context.params, "Source", &SOURCES)?;
     let name = context.params.required("CacheParameterGroupName")?;
     let group = find(context, name).await?;
@@ -190,7 +190,7 @@ pub(crate) async fn describe_parameters(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeEngineDefaultParameters`.
 pub(crate) async fn describe_defaults(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let family = context.params.required("CacheParameterGroupFamily")?;
     check_family(context, family).await?;
     let group = ResolvedParameterGroup::of_default((String::new(), family.to_owned()));

@@ -3,9 +3,11 @@
 use quorate_base::Arn;
 use quorate_control::{CatalogError, View};
 use quorate_kms::CallingService;
-use quorate_wire::access::condition_keys::{ConditionKey, elasticache as key};
-use quorate_wire::access::{AllowRequirement, ContextDepth, RequiredPermission};
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::condition_keys::{ConditionKey, elasticache as key};
+use quorate_wire::call_permissions::{
+    ExplicitAllowRequirement, RequiredContextLevel, RequiredPermission,
+};
+use quorate_wire::model::OperationEnum;
 use quorate_wire::query_authorization::{mentions, with_request_tags};
 
 use crate::api::cache::CacheInventory;
@@ -63,7 +65,7 @@ const VIA: CallingService<'static> = CallingService {
 
 pub(super) async fn needs(
     context: &RequestContext<'_>,
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 ) -> Result<Vec<RequiredPermission>> {
     let params = &context.params;
     let view = context.catalog().view();
@@ -80,13 +82,13 @@ pub(super) async fn needs(
     let has_source = mentioned
         .iter()
         .any(|(used, _)| matches!(used, IamResourceUse::Source(_)));
-    let caches = if has_source || depth == ContextDepth::Keys {
+    let caches = if has_source || depth == RequiredContextLevel::Keys {
         Some(CacheInventory::read(context).await?)
     } else {
         None
     };
     let is_sharded = match (depth, action) {
-        (ContextDepth::Keys, Op::CreateReplicationGroup) => {
+        (RequiredContextLevel::Keys, Op::CreateReplicationGroup) => {
             Some(asks_for_cluster_mode(context).await?)
         }
         (_, Op::ModifyReplicationGroup) => {
@@ -120,7 +122,7 @@ pub(super) async fn needs(
         let kind = ArnResourceKind::parse(word).unwrap_or(kind);
         let mut need = on(action, &context.arn(kind.word(), id));
         if matches!(used, IamResourceUse::Further(_)) {
-            need = need.demanding(AllowRequirement::AllowIfStrict);
+            need = need.demanding(ExplicitAllowRequirement::AllowIfStrict);
         }
         if let Some(caches) = &caches {
             let tags = tags_of(context, caches, kind, id)?

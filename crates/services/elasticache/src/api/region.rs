@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_base::{BackupWindowHour, RegionName, ZoneName};
-use quorate_control::{Catalog, EndpointAllocator, EndpointHost};
+use quorate_base::{DefaultBackupWindowHour, RegionName, ZoneName};
+use quorate_control::{Catalog, EndpointAllocator, EndpointHostPolicy};
 use quorate_wire::subnets::SubnetSource;
 
 /// The API's dependencies in one region.
@@ -16,11 +16,11 @@ pub struct ElastiCacheRegion {
     /// The region's catalog.
     pub catalog: Catalog,
     /// When the default windows for backups and maintenance begin.
-    pub window_hour: BackupWindowHour,
+    pub window_hour: DefaultBackupWindowHour,
     /// Where clients reach every endpoint.
     pub endpoint_address: IpAddr,
     /// The host that is reported for endpoints.
-    pub endpoint_host: EndpointHost,
+    pub endpoint_host: EndpointHostPolicy,
     /// The source of subnets and their zones: the endpoint to which EC2 calls are forwarded, if there is one.
     pub subnets: Option<Arc<dyn SubnetSource>>,
     /// Whether the nearest installed version of an engine substitutes for a requested one that no host has.

@@ -1,9 +1,9 @@
-//! ElastiCache's request parameters: a table for each kind of resource. `quorate_wire::parameters` explains the rows.
+//! ElastiCache's request parameters: a table for each kind of resource. `quorate_wire::request_parameters` explains the rows.
 
 use quorate_wire::holder;
-use quorate_wire::parameters::{
-    ParameterRule, ParameterTable, accepted_and_ignored, acted, any, checked, flag, list, number,
-    only, recorded, refused, text, words,
+use quorate_wire::request_parameters::{
+    RequestParameterSpec, RequestParameterTable, accepted_and_ignored, acted, any, checked, flag,
+    list, number, only, recorded, refused, text, words,
 };
 
 use crate::model::{CacheKind, CacheSettings, PendingChanges};
@@ -13,7 +13,7 @@ const PAGE: &[&str] = &["Marker", "MaxRecords"];
 
 /// The table of request parameters for this kind of cache.
 #[must_use]
-pub fn table_of(kind: CacheKind) -> &'static ParameterTable {
+pub fn table_of(kind: CacheKind) -> &'static RequestParameterTable {
     match kind {
         CacheKind::ReplicationGroup => &TABLES[0],
         CacheKind::LoneNode | CacheKind::Memcached => &TABLES[1],
@@ -29,7 +29,7 @@ fn is_node_type(name: &str) -> Result<(), String> {
 
 /// The request parameters that replication groups and cache clusters have in common.
 #[rustfmt::skip]
-const CACHES: &[ParameterRule] = &[
+const CACHES: &[RequestParameterSpec] = &[
     acted(&["ApplyImmediately"], "M"),
     flag("AutoMinorVersionUpgrade", "CM").or("true").recorded(),
     checked("CacheNodeType", "CM", is_node_type).inherited().pending(),
@@ -50,7 +50,7 @@ const CACHES: &[ParameterRule] = &[
 ];
 
 #[rustfmt::skip]
-const GROUPS: &[ParameterRule] = &[
+const GROUPS: &[RequestParameterSpec] = &[
     acted(&["ApplyImmediately"], "IH"),
     flag("AtRestEncryptionEnabled", "C"),
     acted(&[
@@ -79,7 +79,7 @@ const GROUPS: &[ParameterRule] = &[
 ];
 
 #[rustfmt::skip]
-const CLUSTERS: &[ParameterRule] = &[
+const CLUSTERS: &[RequestParameterSpec] = &[
     acted(&["AuthToken", "NumCacheNodes", "PreferredAvailabilityZone", "PreferredAvailabilityZones", "ReplicationGroupId"], "C"),
     refused(&["AuthToken", "AuthTokenUpdateStrategy"], "M", "only a replication group has a token, so create one from a snapshot"),
     words("AZMode", "CM", &["single-az", "cross-az"]).or("cross-az").recorded().hidden(),
@@ -93,21 +93,21 @@ const CLUSTERS: &[ParameterRule] = &[
 
 /// The tables of request parameters, one for each kind of resource.
 #[rustfmt::skip]
-pub static TABLES: [ParameterTable; 9] = [
-    ParameterTable::new("replication groups", &[
+pub static TABLES: [RequestParameterTable; 9] = [
+    RequestParameterTable::new("replication groups", &[
         ('C', "CreateReplicationGroup"), ('M', "ModifyReplicationGroup"), ('D', "DeleteReplicationGroup"), ('L', "DescribeReplicationGroups"),
         ('I', "IncreaseReplicaCount"), ('I', "DecreaseReplicaCount"), ('H', "ModifyReplicationGroupShardConfiguration"), ('F', "TestFailover"),
     ], &[GROUPS, CACHES]),
-    ParameterTable::new("cache clusters", &[
+    RequestParameterTable::new("cache clusters", &[
         ('C', "CreateCacheCluster"), ('M', "ModifyCacheCluster"), ('D', "DeleteCacheCluster"), ('L', "DescribeCacheClusters"), ('B', "RebootCacheCluster"),
     ], &[CLUSTERS, CACHES]),
-    ParameterTable::new("snapshots of caches", &[('C', "CreateSnapshot"), ('L', "DescribeSnapshots"), ('Y', "CopySnapshot"), ('D', "DeleteSnapshot")], &[&[
+    RequestParameterTable::new("snapshots of caches", &[('C', "CreateSnapshot"), ('L', "DescribeSnapshots"), ('Y', "CopySnapshot"), ('D', "DeleteSnapshot")], &[&[
         acted(&["SnapshotName"], "CLD"), acted(&["CacheClusterId", "ReplicationGroupId"], "CL"), acted(&["Tags"], "CY"),
         acted(&["SourceSnapshotName", "TargetSnapshotName"], "Y"), acted(&["ShowNodeGroupConfig", "SnapshotSource"], "L"), acted(PAGE, "L"),
         text("KmsKeyId", "CY"),
         refused(&["TargetBucket"], "Y", "snapshots are in the region's archive, so leave it out"),
     ]]),
-    ParameterTable::new("serverless caches", &[
+    RequestParameterTable::new("serverless caches", &[
         ('C', "CreateServerlessCache"), ('M', "ModifyServerlessCache"), ('D', "DeleteServerlessCache"), ('L', "DescribeServerlessCaches"),
     ], &[&[
         acted(&["ServerlessCacheName"], "*"), acted(&["MaxResults", "NextToken"], "L"), acted(&["FinalSnapshotName"], "D"), acted(&[
@@ -123,7 +123,7 @@ pub static TABLES: [ParameterTable; 9] = [
         number("SnapshotRetentionLimit", "CM", 0, 35).or("0"),
         list("SubnetIds", "C", "SubnetId").recorded(),
     ]]),
-    ParameterTable::new("snapshots of serverless caches", &[
+    RequestParameterTable::new("snapshots of serverless caches", &[
         ('C', "CreateServerlessCacheSnapshot"), ('L', "DescribeServerlessCacheSnapshots"), ('Y', "CopyServerlessCacheSnapshot"),
         ('X', "ExportServerlessCacheSnapshot"), ('D', "DeleteServerlessCacheSnapshot"),
     ], &[&[
@@ -135,20 +135,20 @@ pub static TABLES: [ParameterTable; 9] = [
         ], "L"),
         text("KmsKeyId", "CY"),
     ]]),
-    ParameterTable::new("cache parameter groups", &[
+    RequestParameterTable::new("cache parameter groups", &[
         ('C', "CreateCacheParameterGroup"), ('L', "DescribeCacheParameterGroups"), ('P', "DescribeCacheParameters"), ('M', "ModifyCacheParameterGroup"),
         ('R', "ResetCacheParameterGroup"), ('D', "DeleteCacheParameterGroup"), ('E', "DescribeEngineDefaultParameters"),
     ], &[&[
         acted(&["CacheParameterGroupName"], "CLPMRD"), acted(&["CacheParameterGroupFamily"], "CE"), acted(&["Description", "Tags"], "C"),
         acted(&["ParameterNameValues"], "MR"), acted(&["ResetAllParameters"], "R"), acted(&["Source"], "P"), acted(PAGE, "LPE"),
     ]]),
-    ParameterTable::new("cache subnet groups", &[
+    RequestParameterTable::new("cache subnet groups", &[
         ('C', "CreateCacheSubnetGroup"), ('L', "DescribeCacheSubnetGroups"), ('M', "ModifyCacheSubnetGroup"), ('D', "DeleteCacheSubnetGroup"),
     ], &[&[
         acted(&["CacheSubnetGroupName"], "*"), acted(&["CacheSubnetGroupDescription"], "CM"), acted(&["Tags"], "C"), acted(PAGE, "L"),
         recorded(&["SubnetIds"], "CM"),
     ]]),
-    ParameterTable::new("users and user groups", &[
+    RequestParameterTable::new("users and user groups", &[
         ('C', "CreateUser"), ('L', "DescribeUsers"), ('M', "ModifyUser"), ('D', "DeleteUser"),
         ('c', "CreateUserGroup"), ('l', "DescribeUserGroups"), ('m', "ModifyUserGroup"), ('d', "DeleteUserGroup"),
     ], &[&[
@@ -158,7 +158,7 @@ pub static TABLES: [ParameterTable; 9] = [
         ], "M"),
         acted(&["Filters"], "L"), acted(&["UserIds"], "c"), acted(&["UserIdsToAdd", "UserIdsToRemove"], "m"),
     ]]),
-    ParameterTable::new("tags, events and the offer", &[
+    RequestParameterTable::new("tags, events and the offer", &[
         ('T', "AddTagsToResource"), ('U', "RemoveTagsFromResource"), ('t', "ListTagsForResource"), ('E', "DescribeEvents"),
         ('V', "DescribeCacheEngineVersions"), ('N', "ListAllowedNodeTypeModifications"),
     ], &[&[
@@ -169,11 +169,11 @@ pub static TABLES: [ParameterTable; 9] = [
 ];
 
 /// The request parameters of snapshots.
-pub(crate) static SNAPSHOTS: &ParameterTable = &TABLES[2];
+pub(crate) static SNAPSHOTS: &RequestParameterTable = &TABLES[2];
 /// The request parameters of serverless caches.
-pub static SERVERLESS: &ParameterTable = &TABLES[3];
+pub static SERVERLESS: &RequestParameterTable = &TABLES[3];
 /// The request parameters of serverless caches' snapshots.
-pub(crate) static SERVERLESS_SNAPSHOTS: &ParameterTable = &TABLES[4];
+pub(crate) static SERVERLESS_SNAPSHOTS: &RequestParameterTable = &TABLES[4];
 
 holder!(CacheSettings as it {
     "AtRestEncryptionEnabled" => it.at_rest_encryption,

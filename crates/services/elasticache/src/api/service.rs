@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use quorate_base::RegionName;
-use quorate_wire::access::{ContextDepth, RequiredPermission};
-use quorate_wire::query_service::{QueryApi, QueryCall, QueryService};
+use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission};
+use quorate_wire::query_service::{QueryCall, QueryDispatcher, QueryServiceSpec};
 use quorate_wire::service::AwsService;
 
 use crate::api::dispatch::dispatch;
@@ -28,13 +28,13 @@ const CASELESS: &[&str] = &[
 #[must_use]
 #[inline(never)]
 pub fn elasticache_service(regions: Vec<ElastiCacheRegion>) -> Arc<dyn AwsService> {
-    Arc::new(QueryService::<ElastiCacheApi>::new(regions))
+    Arc::new(QueryDispatcher::<ElastiCacheApi>::new(regions))
 }
 
 /// ElastiCache's implementation of the Query API.
 struct ElastiCacheApi;
 
-impl QueryApi for ElastiCacheApi {
+impl QueryServiceSpec for ElastiCacheApi {
     const SIGNING_NAME: &'static str = "elasticache";
     const NAMESPACE: &'static str = "http://elasticache.amazonaws.com/doc/2015-02-02/";
     const CASELESS: &'static [&'static str] = CASELESS;
@@ -52,7 +52,7 @@ impl QueryApi for ElastiCacheApi {
 
     async fn needs(
         request: QueryCall<'_, ElastiCacheRegion>,
-        depth: ContextDepth,
+        depth: RequiredContextLevel,
     ) -> Result<Vec<RequiredPermission>, ElastiCacheError> {
         permissions::needs(&context(request), depth).await
     }

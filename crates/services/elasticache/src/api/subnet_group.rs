@@ -1,9 +1,9 @@
 //! Cache subnet groups. A region here has one network, in which each subnet stands for one zone.
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryError;
-use quorate_wire::subnets::{OWN_VPC, SubnetPlacement, one_in_each, spread};
+use quorate_wire::subnets::{OWN_VPC, SubnetGroupLayout, one_in_each, spread};
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
 
@@ -26,7 +26,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
         params.required("CacheSubnetGroupName")?,
     )?;
     let description = params.required("CacheSubnetGroupDescription")?.to_owned();
-    let SubnetPlacement { subnets, vpc } = subnets(context)
+    let SubnetGroupLayout { subnets, vpc } = subnets(context)
         .await?
         .ok_or_else(|| QueryError::Missing(String::from("SubnetIds")))?;
     let group = SubnetGroup {
@@ -49,7 +49,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeCacheSubnetGroups`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let stored: Vec<StoredRecord<SubnetGroup>> = context.list().await?;
     let stored = stored.into_iter().map(|stored| (stored.id, stored.record));
     let mut groups: Vec<(String, SubnetGroup)> = stored.collect();
@@ -155,7 +155,7 @@ async fn stored(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord
 }
 
 /// The subnets of the request, with their zones.
-async fn subnets(context: &RequestContext<'_>) -> Result<Option<SubnetPlacement>> {
+async fn subnets(context: &RequestContext<'_>) -> Result<Option<SubnetGroupLayout>> {
     let Some(given) = context.params.texts("SubnetIds", "SubnetIdentifier") else {
         return Ok(None);
     };

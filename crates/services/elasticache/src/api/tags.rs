@@ -85,10 +85,10 @@ async fn resource(context: &RequestContext<'_>) -> Result<(ErrorResourceKind, St
 }
 
 /// A change of tags; none for a request that only reads them.
-type TagEdit<'e> = Option<&'e (dyn Fn(&mut Vec<Tag>) -> Result<()> + Sync)>;
+type TagEditFn<'e> = Option<&'e (dyn Fn(&mut Vec<Tag>) -> Result<()> + Sync)>;
 
 /// Applies `edit`, if there is one, to the tags of the resource that the request names. Returns the resulting tags as the response.
-async fn read_or_edit(context: &RequestContext<'_>, edit: TagEdit<'_>) -> Reply {
+async fn read_or_edit(context: &RequestContext<'_>, edit: TagEditFn<'_>) -> Reply {
     let (kind, id) = resource(context).await?;
     let is_default = id == "default" || id.starts_with("default.");
     let at = (context, kind, id.as_str(), edit);
@@ -120,7 +120,7 @@ async fn of_cache(
     context: &RequestContext<'_>,
     kind: ErrorResourceKind,
     id: &str,
-    edit: TagEdit<'_>,
+    edit: TagEditFn<'_>,
 ) -> Reply {
     retry(|| async {
         let caches = CacheInventory::read(context).await?;
@@ -174,7 +174,7 @@ fn pass_on(context: &RequestContext<'_>, cache: &mut Cache) -> Result<()> {
 }
 
 async fn of<R: Record>(
-    (context, kind, id, edit): (&RequestContext<'_>, ErrorResourceKind, &str, TagEdit<'_>),
+    (context, kind, id, edit): (&RequestContext<'_>, ErrorResourceKind, &str, TagEditFn<'_>),
     field: fn(&mut R) -> &mut Vec<Tag>,
 ) -> Reply {
     retry(|| async {

@@ -1,6 +1,6 @@
 //! Validation of single parameter values, with AWS's error messages.
 
-use quorate_base::{InvalidWindow, ZoneName, check_windows};
+use quorate_base::{WindowValidationError, ZoneName, check_windows};
 use quorate_wire::query::QueryParams;
 use sha2::{Digest, Sha256};
 
@@ -115,12 +115,14 @@ pub(crate) fn windows(snapshot: &str, maintenance: &str) -> Result<(String, Stri
     };
     match check_windows(snapshot, maintenance, WINDOW_MINUTES_MIN) {
         Ok(windows) => Ok(windows),
-        Err(InvalidWindow::Daily) => Err(malformed("SnapshotWindow", snapshot, "hh24:mi-hh24:mi")),
-        Err(InvalidWindow::Weekly) => {
+        Err(WindowValidationError::Daily) => {
+            Err(malformed("SnapshotWindow", snapshot, "hh24:mi-hh24:mi"))
+        }
+        Err(WindowValidationError::Weekly) => {
             let form = "ddd:hh24:mi-ddd:hh24:mi";
             Err(malformed("PreferredMaintenanceWindow", maintenance, form))
         }
-        Err(InvalidWindow::Overlap) => {
+        Err(WindowValidationError::Overlap) => {
             refused("The snapshot window and maintenance window must not overlap.")
         }
     }

@@ -3,24 +3,25 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::{change, shard_name};
 use crate::decide::cluster_takeover::decide_takeover;
-use crate::decide::slots::decide_slots;
-use crate::decide::status::unsettled;
+use crate::decide::slot_assignment::decide_slots;
+use crate::decide::status_transitions::unsettled;
 use crate::model::{
-    Cache, CacheOperation, DesiredState, MemberNumber, MemberState, Shard, ShardNumber, SlotRange,
+    Cache, DesiredCacheState, MemberLifecycleState, MemberNumber, QueuedCacheOperation, Shard,
+    ShardNumber, SlotRange,
 };
 
 /// Plans the next change that is due for a cache in cluster mode: a takeover, a resharding step, or a shard's removal.
 pub(crate) fn plan_cluster(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cache = &stored.record;
-    if !cache.settings.cluster_mode || cache.desired != DesiredState::Running {
+    if !cache.settings.cluster_mode || cache.desired != DesiredCacheState::Running {
         return None;
     }
     plan_takeover(world, stored)
@@ -32,7 +33,7 @@ pub(crate) fn plan_cluster(
 pub(crate) fn plan_takeover(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cache = Some(&stored.record).filter(|cache| cache.settings.cluster_mode)?;
     let shards = cache.topology.shards.keys();
     let reports = shards.map(|number| (*number, world.reports(cache, *number)));
@@ -58,7 +59,7 @@ pub(crate) fn plan_takeover(
 fn plan_resharding(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
     let shards = &mut record.topology.shards;
     if shards.values().any(|shard| shard.slots_wanted.is_some()) {
@@ -84,7 +85,7 @@ fn plan_resharding(
     let settled = unsettled(&record, &world.observed_states(&record)).is_empty();
     let all_run = record.topology.shards.values().all(|shard| {
         let mut members = shard.members.values();
-        members.all(|member| member.state == MemberState::Running)
+        members.all(|member| member.state == MemberLifecycleState::Running)
     });
     if !due || !settled || !all_run {
         return None;
@@ -105,7 +106,7 @@ fn plan_resharding(
 fn plan_removal_of_shards(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
     let leaving = shards_being_removed(&record);
     let shards = &mut record.topology.shards;
@@ -142,7 +143,7 @@ fn plan_removal_of_shards(
 /// The shards that the cache's oldest queued operation removes.
 fn shards_being_removed(cache: &Cache) -> Vec<ShardNumber> {
     match cache.orders.first() {
-        Some(CacheOperation::RemoveShards(shards)) => shards.clone(),
+        Some(QueuedCacheOperation::RemoveShards(shards)) => shards.clone(),
         _ => Vec::new(),
     }
 }

@@ -1,6 +1,6 @@
 //! Reconciles a cache's endpoint records with its members.
 
-use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::is_endpoint_of;
@@ -11,7 +11,7 @@ use crate::model::Cache;
 pub(crate) fn plan_endpoints(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cache = &stored.record;
     // Wait until a newly elected catalog leader has heard from all of the cache's hosts. Otherwise the election would change
     // endpoints and disconnect clients.
@@ -66,7 +66,7 @@ pub(crate) fn plan_endpoints(
             changed.push(id);
         }
     }
-    (!changed.is_empty()).then(|| PlannedChange {
+    (!changed.is_empty()).then(|| PlannedCatalogChange {
         what: format!("endpoints {}", changed.join(", ")),
         txn,
     })

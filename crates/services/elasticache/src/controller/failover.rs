@@ -1,18 +1,18 @@
 //! Controller-driven failovers and switchovers of replication groups without cluster mode.
 
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::{change, shard_name};
 use crate::decide::failover::{decide_replacement_primary, decide_successor};
 use crate::events;
-use crate::model::{Cache, CacheOperation, ShardNumber};
+use crate::model::{Cache, QueuedCacheOperation, ShardNumber};
 
 /// Designates the replica that becomes primary when no Sentinel can elect one.
 pub(crate) fn plan_failover(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cache = &stored.record;
     if cache.settings.cluster_mode {
         return None;
@@ -37,7 +37,7 @@ pub(crate) fn plan_failover(
     if let Some(requested) = requested.filter(|requested| requested.to != new) {
         record
             .orders
-            .insert(0, CacheOperation::MakePrimary(number, requested.to));
+            .insert(0, QueuedCacheOperation::MakePrimary(number, requested.to));
     }
     let message = events::failover(&stored.id, cache, number, old, new);
     let what = format!("{}: {:03} succeeds {:03}", shard_name(number), new.0, old.0);
@@ -53,7 +53,7 @@ pub(crate) fn plan_test_failover(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
     number: ShardNumber,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
     record.orders.remove(0);
     let shard = record.topology.shards.get_mut(&number)?;

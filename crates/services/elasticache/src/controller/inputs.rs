@@ -4,25 +4,26 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{CatalogError, CatalogTableCache, Endpoint, NodeRoster, StoredRecord, View};
+use quorate_control::{CatalogError, DecodedTableCache, Endpoint, NodeRoster, StoredRecord, View};
 
 use crate::controller::ControllerConfig;
-use crate::decide::endpoints::{ObservedMemberState, ObservedMemberStates};
+use crate::decide::endpoints::{EndpointTargetState, ObservedMemberStates};
 use crate::decide::failover::ShardMemberReports;
 use crate::decide::placement::PlacementCandidate;
 use crate::model::{
-    Cache, CacheEngine, HostEngineList, MemberNumber, MemberReport, NodeSentinels, ParameterGroup,
-    SentinelCacheView, SentinelReport, Shard, ShardMember, ShardNumber, Snapshot, WATCH_KEY,
+    Cache, CacheEngine, HostEngineList, HostSentinelsReport, MemberNumber, MemberReport,
+    NodeSentinelAddresses, ParameterGroup, SentinelCacheView, Shard, ShardMember, ShardNumber,
+    Snapshot, WATCH_KEY,
 };
 
 /// A point-in-time copy of the catalog and of the hosts' liveness and reports, from which the cache controller plans.
 pub(crate) struct ControllerInputs {
     pub(crate) now: UnixMillis,
     pub(crate) config: ControllerConfig,
-    pub(crate) caches: Arc<CatalogTableCache<Cache>>,
-    pub(crate) endpoints: Arc<CatalogTableCache<Endpoint>>,
-    pub(crate) snapshots: Arc<CatalogTableCache<Snapshot>>,
-    pub(crate) groups: Arc<CatalogTableCache<ParameterGroup>>,
+    pub(crate) caches: Arc<DecodedTableCache<Cache>>,
+    pub(crate) endpoints: Arc<DecodedTableCache<Endpoint>>,
+    pub(crate) snapshots: Arc<DecodedTableCache<Snapshot>>,
+    pub(crate) groups: Arc<DecodedTableCache<ParameterGroup>>,
     pub(crate) roster: NodeRoster,
     hosts: BTreeMap<String, HostEngineList>,
     /// The ids of the nodes that run Redis Sentinels.
@@ -37,7 +38,7 @@ impl ControllerInputs {
     ) -> Result<ControllerInputs, CatalogError> {
         let hosts: Vec<StoredRecord<HostEngineList>> = view.list()?;
 
-        let sentinels: Vec<StoredRecord<NodeSentinels>> = view.list()?;
+        let sentinels: Vec<StoredRecord<NodeSentinelAddresses>> = view.list()?;
         Ok(ControllerInputs {
             now: UnixMillis::now(),
             config: config.clone(),
@@ -133,9 +134,9 @@ impl ControllerInputs {
                 };
                 let report = self.report(cache, at.0, at.1, member);
                 let sight = match report {
-                    _ if !self.roster.is_alive(node) => ObservedMemberState::Away,
-                    Some(report) => ObservedMemberState::of(&report),
-                    None => ObservedMemberState::Down,
+                    _ if !self.roster.is_alive(node) => EndpointTargetState::Away,
+                    Some(report) => EndpointTargetState::of(&report),
+                    None => EndpointTargetState::Down,
                 };
                 sights.insert(at, sight);
             }
@@ -147,7 +148,7 @@ impl ControllerInputs {
     pub(crate) fn watched(&self, cache: &str) -> Vec<SentinelCacheView> {
         let alive = self.roster.alive().into_iter();
         alive
-            .filter_map(|node| self.roster.report::<SentinelReport>(&node, WATCH_KEY))
+            .filter_map(|node| self.roster.report::<HostSentinelsReport>(&node, WATCH_KEY))
             .filter_map(|report| report.caches.get(cache).copied())
             .collect()
     }

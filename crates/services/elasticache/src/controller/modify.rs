@@ -1,19 +1,19 @@
 //! Plans the operations and modifications that users requested for a cache, one step at a time.
 
 use quorate_base::is_within_window;
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::failover::plan_test_failover;
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::{change, shard_name};
 use crate::controller::snapshots::plan_snapshot;
-use crate::decide::endpoints::ObservedMemberState;
+use crate::decide::endpoints::EndpointTargetState;
 use crate::decide::failover::is_primary_gone;
 use crate::decide::memory_fit::memory_limit;
-use crate::decide::status::unsettled;
+use crate::decide::status_transitions::unsettled;
 use crate::model::{
-    Cache, CacheKind, CacheOperation, CacheStatus, EngineState, MemberNumber, MemberState,
-    PendingChanges, ShardNumber, TransitEncryption,
+    Cache, CacheKind, CacheStatus, MemberLifecycleState, MemberNumber, PendingChanges,
+    QueuedCacheOperation, ReportedEngineState, ShardNumber, TransitEncryption,
 };
 
 /// Plans a cache's oldest queued operation, once the previous one is done and the cache's nodes are healthy. In cluster mode, the
@@ -21,30 +21,32 @@ use crate::model::{
 pub(crate) fn plan_order(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
     let order = record.orders.first()?.clone();
-    if let CacheOperation::Snapshot { name, member } = &order {
+    if let QueuedCacheOperation::Snapshot { name, member } = &order {
         return plan_snapshot(world, stored, name, *member);
     }
     let named: &[MemberNumber] = match &order {
-        CacheOperation::Reboot(_, members) | CacheOperation::Remove(_, members) => members,
+        QueuedCacheOperation::Reboot(_, members) | QueuedCacheOperation::Remove(_, members) => {
+            members
+        }
         _ => &[],
     };
     // Without automatic failover, only a user's request for a new primary replaces a lost one. That request must not wait for
     // healthy replicas, since they cannot be healthy without a primary.
     let succeeds = !record.settings.automatic_failover
-        && matches!(&order, CacheOperation::MakePrimary(number, _) if is_headless(world, &record, *number));
+        && matches!(&order, QueuedCacheOperation::MakePrimary(number, _) if is_headless(world, &record, *number));
     // Several replicas may not start, and the user may remove them one by one.
     let repairs = record.is_stuck()
-        && matches!(order, CacheOperation::Remove(..))
+        && matches!(order, QueuedCacheOperation::Remove(..))
         && has_primaries(world, &record);
     if !succeeds && !repairs && !is_healthy(world, &record, named) {
         return None;
     }
     let mut news = None;
     let what = match &order {
-        CacheOperation::Reboot(number, members) => {
+        QueuedCacheOperation::Reboot(number, members) => {
             let shard = record.topology.shards.get_mut(number)?;
             for member in members {
                 if let Some(member) = shard.members.get_mut(member) {
@@ -53,7 +55,7 @@ pub(crate) fn plan_order(
             }
             format!("{}: members restart", shard_name(*number))
         }
-        CacheOperation::Remove(number, members) => {
+        QueuedCacheOperation::Remove(number, members) => {
             let shard = record.topology.shards.get_mut(number)?;
             let (stays, going): (Vec<_>, Vec<_>) = members
                 .iter()
@@ -62,7 +64,7 @@ pub(crate) fn plan_order(
             shard.mark_leaving(going, world.now);
             if let Some(primary) = stays.first() {
                 let replicas = shard.replicas();
-                let left = replicas.filter(|it| it.1.state != MemberState::Leaving);
+                let left = replicas.filter(|it| it.1.state != MemberLifecycleState::Leaving);
                 record.settings.replicas = u16::try_from(left.count()).ok()?;
                 news = Some(format!(
                     "Member {:03} is not removed, because it has become the primary",
@@ -71,21 +73,21 @@ pub(crate) fn plan_order(
             }
             format!("{}: members leave", shard_name(*number))
         }
-        CacheOperation::MakePrimary(number, to) => {
+        QueuedCacheOperation::MakePrimary(number, to) => {
             let shard = record.topology.shards.get_mut(number)?;
             shard.request_switchover(*to, false, world.now);
             format!("{}: {:03} becomes primary", shard_name(*number), to.0)
         }
-        CacheOperation::TestFailover(number) if !record.settings.cluster_mode => {
+        QueuedCacheOperation::TestFailover(number) if !record.settings.cluster_mode => {
             return plan_test_failover(world, stored, *number);
         }
         // These queued operations are executed elsewhere. A shard is removed only after its nodes have migrated its slots away.
-        CacheOperation::TestFailover(_)
-        | CacheOperation::Snapshot { .. }
-        | CacheOperation::RemoveShards(_) => return None,
+        QueuedCacheOperation::TestFailover(_)
+        | QueuedCacheOperation::Snapshot { .. }
+        | QueuedCacheOperation::RemoveShards(_) => return None,
     };
     record.orders.remove(0);
-    if record.kind == CacheKind::Memcached && matches!(order, CacheOperation::Remove(..)) {
+    if record.kind == CacheKind::Memcached && matches!(order, QueuedCacheOperation::Remove(..)) {
         record.configuration_version += 1;
     }
     Some(change(
@@ -101,7 +103,7 @@ pub(crate) fn plan_order(
 pub(crate) fn plan_modification(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cache = &stored.record;
     if cache.pending.is_empty() {
         return None;
@@ -154,7 +156,7 @@ fn fits(world: &ControllerInputs, cache: &Cache, node_type: &str) -> Option<bool
     for (number, shard) in &cache.topology.shards {
         let report = world.reports(cache, *number).remove(&shard.primary?)?;
         let is_current = report.measured_for.is_none_or(|it| it == node_type);
-        (report.engine == EngineState::Leading && is_current).then_some(())?;
+        (report.engine == ReportedEngineState::Leading && is_current).then_some(())?;
         fits &= report.memory_bytes <= limit;
     }
     Some(fits)
@@ -173,7 +175,7 @@ fn has_primaries(world: &ControllerInputs, cache: &Cache) -> bool {
     let sights = world.observed_states(cache);
     cache.topology.shards.iter().all(|(number, shard)| {
         let sight = shard.primary.and_then(|it| sights.get(&(*number, it)));
-        shard.coordinated.is_none() && sight == Some(&ObservedMemberState::Leads)
+        shard.coordinated.is_none() && sight == Some(&EndpointTargetState::Leads)
     })
 }
 
@@ -226,13 +228,13 @@ fn apply(record: &mut Cache, pending: PendingChanges, world: &ControllerInputs) 
 fn restart_all(record: &mut Cache) {
     for (number, shard) in &record.topology.shards {
         let replicas: Vec<MemberNumber> = shard.replicas().map(|(number, _)| number).collect();
-        let restart = |member| CacheOperation::Reboot(*number, vec![member]);
+        let restart = |member| QueuedCacheOperation::Reboot(*number, vec![member]);
         record.orders.extend(replicas.iter().copied().map(restart));
         if let Some(primary) = shard.primary {
             let next = replicas
                 .first()
                 .filter(|_| record.settings.automatic_failover);
-            let hand_over = next.map(|next| CacheOperation::MakePrimary(*number, *next));
+            let hand_over = next.map(|next| QueuedCacheOperation::MakePrimary(*number, *next));
             record.orders.extend(hand_over);
             record.orders.push(restart(primary));
         }

@@ -1,26 +1,26 @@
 //! The cache controller's choice of the next catalog change for one cache.
 
 use quorate_base::ZoneName;
-use quorate_control::{Endpoint, PlannedChange, StoredRecord, Txn};
+use quorate_control::{Endpoint, PlannedCatalogChange, StoredRecord, Txn};
 use quorate_kms::UnusableKeyRecord;
 
 use crate::controller::cluster_mode::{plan_cluster, plan_takeover};
 use crate::controller::endpoints::plan_endpoints;
 use crate::controller::failover::plan_failover;
 use crate::controller::inputs::ControllerInputs;
+use crate::controller::member_relocation::{plan_departure, plan_replacement};
 use crate::controller::modify::{plan_modification, plan_order};
-use crate::controller::node_replacement::{plan_departure, plan_replacement};
 use crate::controller::snapshots::{plan_daily, plan_restored, plan_snapshot};
 use crate::decide::placement::decide_placement;
-use crate::decide::status::decide_status;
+use crate::decide::status_transitions::decide_status;
 use crate::events::add_event;
-use crate::model::{Cache, DesiredState, MemberNumber, Shard, ShardNumber};
+use crate::model::{Cache, DesiredCacheState, MemberNumber, Shard, ShardNumber};
 /// Plans the highest-priority catalog change that a cache needs; none if it needs no change.
 pub(crate) fn plan_cache(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
-    if let DesiredState::Deleted { final_snapshot } = &stored.record.desired {
+) -> Option<PlannedCatalogChange> {
+    if let DesiredCacheState::Deleted { final_snapshot } = &stored.record.desired {
         return match final_snapshot {
             Some(name) => plan_failover(world, stored)
                 .or_else(|| plan_takeover(world, stored))
@@ -46,7 +46,7 @@ pub(crate) fn plan_key_lock(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
     lock: Option<UnusableKeyRecord>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let message = match (&lock, stored.record.is_key_locked) {
         (Some(lock), false) => {
             format!("The cache can be neither changed nor backed up without its KMS key: {lock}")
@@ -68,10 +68,10 @@ pub(crate) fn change(
     record: &Cache,
     events: &[&str],
     what: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let txn = Txn::new().replace(stored, record);
     let event = |txn, message: &&str| add_event(txn, world.now, &stored.id, record, message);
-    PlannedChange {
+    PlannedCatalogChange {
         txn: events.iter().fold(txn, event),
         what: format!("{}: {what}", stored.id),
     }
@@ -84,7 +84,10 @@ pub(crate) fn zones_beside(shard: &Shard, but: MemberNumber) -> Vec<ZoneName> {
 }
 
 /// Places each of a cache's members that has no host yet on a Quorate node.
-fn plan_place(world: &ControllerInputs, stored: &StoredRecord<Cache>) -> Option<PlannedChange> {
+fn plan_place(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+) -> Option<PlannedCatalogChange> {
     let cache = &stored.record;
     let mut members = cache
         .topology
@@ -139,7 +142,10 @@ fn plan_place(world: &ControllerInputs, stored: &StoredRecord<Cache>) -> Option<
     })
 }
 
-fn plan_status(world: &ControllerInputs, stored: &StoredRecord<Cache>) -> Option<PlannedChange> {
+fn plan_status(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+) -> Option<PlannedCatalogChange> {
     if world.has_uncovered_slots(&stored.record) {
         return None;
     }
@@ -163,7 +169,10 @@ fn plan_status(world: &ControllerInputs, stored: &StoredRecord<Cache>) -> Option
 
 /// Removes a deleted cache's record once every member on a live node has removed its data. A node that returns later removes its
 /// orphaned folder itself.
-fn plan_removal(world: &ControllerInputs, stored: &StoredRecord<Cache>) -> Option<PlannedChange> {
+fn plan_removal(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+) -> Option<PlannedCatalogChange> {
     let cache = &stored.record;
     let mut members = cache
         .topology
@@ -185,7 +194,7 @@ fn plan_removal(world: &ControllerInputs, stored: &StoredRecord<Cache>) -> Optio
         .map(|endpoint| &endpoint.id)
         .filter(|id| is_endpoint_of(id, &stored.id));
     let txn = own.fold(txn, |txn, id| txn.discard::<Endpoint>(id));
-    Some(PlannedChange {
+    Some(PlannedCatalogChange {
         txn: add_event(txn, world.now, &stored.id, cache, "Deleted"),
         what: format!("{}: removed", stored.id),
     })

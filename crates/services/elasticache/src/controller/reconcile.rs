@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_control::{
-    CatalogError, ChangedKeys, Controller, NodeRoster, PlannedChange, StoredRecord, View,
+    CatalogError, ChangedKeys, Controller, NodeRoster, PlannedCatalogChange, StoredRecord, View,
 };
 use quorate_kms::UnusableKeyRecord;
 
@@ -39,7 +39,7 @@ impl Controller for CacheController {
         &mut self,
         view: &View,
         roster: NodeRoster,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         self.idle = view.table::<Cache>()?.is_empty();
         if self.idle {
             return Ok(Vec::new());
@@ -53,7 +53,7 @@ impl Controller for CacheController {
         view: &View,
         roster: NodeRoster,
         changed: &ChangedKeys,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let world = ControllerInputs::poll(view, roster, &self.config)?;
         plan_caches(view, &world, world.caches.among(changed))
     }
@@ -75,7 +75,7 @@ fn plan_caches<'w>(
     view: &View,
     world: &ControllerInputs,
     caches: impl Iterator<Item = &'w StoredRecord<Cache>>,
-) -> Result<Vec<PlannedChange>, CatalogError> {
+) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
     let mut plans = Vec::new();
     for cache in caches {
         let lock = UnusableKeyRecord::of(view, cache.record.settings.kms_key.as_deref())?;

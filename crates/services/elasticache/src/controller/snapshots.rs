@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::change;
 use crate::decide::automated_snapshots::{chosen_for_snapshots, decide_daily};
-use crate::decide::endpoints::ObservedMemberState;
+use crate::decide::endpoints::EndpointTargetState;
 use crate::decide::snapshot::{SnapshotStep, decide_snapshot_step};
 use crate::events::add_event;
 use crate::model::{
-    Cache, CacheKind, CacheOperation, CacheStatus, DesiredState, EngineState, MemberNumber,
-    MemberState, ShardNumber, Snapshot, SnapshotSource, SnapshotStatus,
+    Cache, CacheKind, CacheStatus, DesiredCacheState, MemberLifecycleState, MemberNumber,
+    QueuedCacheOperation, ReportedEngineState, ShardNumber, Snapshot, SnapshotStatus,
+    SnapshotTrigger,
 };
 
 /// Plans the next step of the snapshot that the cache's oldest queued operation, or its deletion, requires.
@@ -21,7 +22,7 @@ pub(crate) fn plan_snapshot(
     stored: &StoredRecord<Cache>,
     name: &str,
     requested: Option<(ShardNumber, MemberNumber)>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let found = world.snapshots.get(name);
     let own = |s: &&StoredRecord<Snapshot>| {
         s.record.resource_id == stored.record.resource_id
@@ -37,8 +38,8 @@ pub(crate) fn plan_snapshot(
     // An agent takes no snapshot while its engine is down, and that may never start again.
     for ((shard, member), sight) in &mut sights {
         let report = world.reports(cache, *shard).remove(member);
-        if report.is_some_and(|it| it.engine == EngineState::Down) {
-            *sight = ObservedMemberState::Away;
+        if report.is_some_and(|it| it.engine == ReportedEngineState::Down) {
+            *sight = EndpointTargetState::Away;
         }
     }
     let mut next = snapshot.record.clone();
@@ -48,7 +49,7 @@ pub(crate) fn plan_snapshot(
             let what = format!("{}: snapshot {name}: {taker:?}", stored.id);
             next.takers.insert(shard, taker);
             let txn = Txn::new().require(stored).replace(snapshot, &next);
-            Some(PlannedChange { txn, what })
+            Some(PlannedCatalogChange { txn, what })
         }
         SnapshotStep::Complete => {
             next.status = SnapshotStatus::Available;
@@ -59,7 +60,7 @@ pub(crate) fn plan_snapshot(
         SnapshotStep::Fail(why) => {
             next.status = SnapshotStatus::Failed;
             let mut message = format!("{}: {why}", outcome(stored, name, "failed"));
-            if cache.desired != DesiredState::Running {
+            if cache.desired != DesiredCacheState::Running {
                 message.push_str(". The cache is not deleted");
             }
             Some(end(world, stored, snapshot, &next, &message))
@@ -84,14 +85,14 @@ fn end(
     snapshot: &StoredRecord<Snapshot>,
     next: &Snapshot,
     message: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let next = Snapshot {
         takers: BTreeMap::new(),
         ..next.clone()
     };
     let record = ended(&stored.record, next.status == SnapshotStatus::Available);
     let txn = Txn::new().replace(stored, &record).replace(snapshot, &next);
-    PlannedChange {
+    PlannedCatalogChange {
         txn: add_event(txn, world.now, &stored.id, &record, message),
         what: format!("{}: {message}", stored.id),
     }
@@ -102,16 +103,16 @@ fn end(
 fn ended(cache: &Cache, taken: bool) -> Cache {
     let mut cache = cache.clone();
     match (&cache.desired, taken) {
-        (DesiredState::Running, _) => {
+        (DesiredCacheState::Running, _) => {
             cache.orders.remove(0);
         }
-        (DesiredState::Deleted { .. }, true) => {
-            cache.desired = DesiredState::Deleted {
+        (DesiredCacheState::Deleted { .. }, true) => {
+            cache.desired = DesiredCacheState::Deleted {
                 final_snapshot: None,
             };
         }
-        (DesiredState::Deleted { .. }, false) => {
-            cache.desired = DesiredState::Running;
+        (DesiredCacheState::Deleted { .. }, false) => {
+            cache.desired = DesiredCacheState::Running;
             cache.status = CacheStatus::Available;
         }
     }
@@ -122,12 +123,12 @@ fn ended(cache: &Cache, taken: bool) -> Cache {
 pub(crate) fn plan_daily(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cache = &stored.record;
     let automated = world
         .snapshots
         .indexed(&cache.resource_id)
-        .filter(|s| s.record.source == SnapshotSource::Automated);
+        .filter(|s| s.record.source == SnapshotTrigger::Automated);
     let newest = automated.map(|snapshot| snapshot.record.created_at).max();
     let name = decide_daily(&stored.id, cache, newest, world.now)?;
     if world.snapshots.get(&name).is_some() {
@@ -139,7 +140,7 @@ pub(crate) fn plan_daily(
         kind: cache.kind,
         settings: cache.settings.clone(),
         copied_from: None,
-        source: SnapshotSource::Automated,
+        source: SnapshotTrigger::Automated,
         status: SnapshotStatus::Creating,
         created_at: world.now,
         shards: Vec::new(),
@@ -152,26 +153,26 @@ pub(crate) fn plan_daily(
     };
     let mut record = cache.clone();
     record.status = CacheStatus::Snapshotting;
-    record.orders.push(CacheOperation::Snapshot {
+    record.orders.push(QueuedCacheOperation::Snapshot {
         name: name.clone(),
         member: chosen_for_snapshots(&stored.id, cache),
     });
     let what = format!("{}: snapshot {name} is requested", stored.id);
     let txn = Txn::new().replace(stored, &record).insert(&name, &snapshot);
-    Some(PlannedChange { txn, what })
+    Some(PlannedCatalogChange { txn, what })
 }
 
 /// Releases the snapshot that a cache was restored from, once all its initial members run.
 pub(crate) fn plan_restored(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let cache = &stored.record;
     cache.restore_from.as_ref()?;
     let mut shards = cache.topology.shards.values();
     let runs = shards.all(|shard| {
         let primary = shard.writer().and_then(|number| shard.members.get(&number));
-        primary.is_some_and(|member| member.state == MemberState::Running)
+        primary.is_some_and(|member| member.state == MemberLifecycleState::Running)
     });
     let record = Cache {
         restore_from: None,

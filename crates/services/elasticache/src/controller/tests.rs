@@ -20,10 +20,11 @@ use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::plan_cache;
 use crate::decide::fixture;
 use crate::model::{
-    Cache, CacheEngine, CacheKind, CacheOperation, CacheStatus, DesiredState, EngineState,
-    EngineVersion, Event, HostEngineList, MemberNumber, MemberReport, MemberState, NodeSentinels,
-    ReplicationLink, SentinelCacheView, SentinelReport, ShardMember, ShardNumber,
-    ShardSnapshotAttempt, Snapshot, SnapshotStatus, WATCH_KEY,
+    Cache, CacheEngine, CacheKind, CacheStatus, DesiredCacheState, Event, HostEngineList,
+    HostSentinelsReport, InstalledCacheVersion, MemberLifecycleState, MemberNumber, MemberReport,
+    NodeSentinelAddresses, QueuedCacheOperation, ReplicationLink, ReportedEngineState,
+    SentinelCacheView, ShardMember, ShardNumber, ShardSnapshotAttempt, Snapshot, SnapshotStatus,
+    WATCH_KEY,
 };
 
 const SHARD: ShardNumber = ShardNumber(1);
@@ -57,7 +58,7 @@ async fn a_new_group_is_placed_over_zones_and_available_once_it_runs() {
     region
         .change(|cache| {
             for (number, member) in &mut cache.topology.shards.get_mut(&SHARD).unwrap().members {
-                member.state = MemberState::Running;
+                member.state = MemberLifecycleState::Running;
                 member.address = Some(fixture::at(number.0));
             }
         })
@@ -109,7 +110,7 @@ async fn a_replica_whose_node_stays_away_is_placed_anew_and_a_primary_is_waited_
     assert_ne!(moved.node, Some(node('c')));
     assert_eq!(
         (moved.state, moved.address, moved.incarnation),
-        (MemberState::Placed, None, 1)
+        (MemberLifecycleState::Placed, None, 1)
     );
 }
 
@@ -163,7 +164,7 @@ async fn an_order_waits_for_members_that_are_not_well_unless_it_names_them() {
     region.settle().await;
     region.down.push(MemberNumber(2));
     region.settle().await;
-    let reboot = |number| CacheOperation::Reboot(SHARD, vec![MemberNumber(number)]);
+    let reboot = |number| QueuedCacheOperation::Reboot(SHARD, vec![MemberNumber(number)]);
     region.change(|cache| cache.orders.push(reboot(3))).await;
     region.settle().await;
     assert_eq!(region.cache().await.record.orders.len(), 1);
@@ -184,18 +185,20 @@ async fn fewer_replicas_keep_the_primary_and_memcached_nodes_come_and_go() {
         .change(|cache| {
             cache.status = CacheStatus::Modifying;
             let members = vec![MemberNumber(1), MemberNumber(3)];
-            cache.orders.push(CacheOperation::Remove(SHARD, members));
+            cache
+                .orders
+                .push(QueuedCacheOperation::Remove(SHARD, members));
         })
         .await;
     region.settle().await;
     let cache = region.cache().await.record;
-    let states: Vec<MemberState> = members(&cache).values().map(|m| m.state).collect();
+    let states: Vec<MemberLifecycleState> = members(&cache).values().map(|m| m.state).collect();
     assert_eq!(
         states,
         [
-            MemberState::Running,
-            MemberState::Running,
-            MemberState::Leaving
+            MemberLifecycleState::Running,
+            MemberLifecycleState::Running,
+            MemberLifecycleState::Leaving
         ]
     );
     assert_eq!(cache.status, CacheStatus::Modifying);
@@ -222,7 +225,7 @@ async fn fewer_replicas_keep_the_primary_and_memcached_nodes_come_and_go() {
     assert!(members(&cache)[&MemberNumber(3)].node.is_some());
     assert_eq!(
         members(&cache)[&MemberNumber(1)].state,
-        MemberState::Leaving
+        MemberLifecycleState::Leaving
     );
     assert_eq!(cache.topology.shards[&SHARD].last_member, 3);
 }
@@ -233,7 +236,7 @@ async fn a_deleted_cache_goes_once_its_members_are_gone() {
     region.settle().await;
     region
         .change(|cache| {
-            cache.desired = DesiredState::Deleted {
+            cache.desired = DesiredCacheState::Deleted {
                 final_snapshot: None,
             }
         })
@@ -258,7 +261,7 @@ async fn a_deleted_cache_goes_once_its_members_are_gone() {
 #[tokio::test]
 async fn a_test_failover_is_a_hand_over_or_a_restart_while_a_sentinel_is_away() {
     let mut region = TestRegion::new(&fixture::cache(3)).await;
-    let sentinel = NodeSentinels {
+    let sentinel = NodeSentinelAddresses {
         plain: None,
         tls: None,
         client_password: String::new(),
@@ -269,7 +272,7 @@ async fn a_test_failover_is_a_hand_over_or_a_restart_while_a_sentinel_is_away() 
         .fold(Txn::new(), |txn, node| txn.put(node.as_str(), &sentinel));
     region.catalog.commit(txn).await.unwrap();
     region.settle().await;
-    let order = |cache: &mut Cache| cache.orders.push(CacheOperation::TestFailover(SHARD));
+    let order = |cache: &mut Cache| cache.orders.push(QueuedCacheOperation::TestFailover(SHARD));
     region.change(order).await;
     region.settle().await;
     let handed_over = region.cache().await.record;
@@ -343,7 +346,7 @@ async fn a_lost_primary_without_automatic_failover_is_replaced_on_request() {
         Some(MemberNumber(1)),
         "nobody asked"
     );
-    let order = CacheOperation::MakePrimary(SHARD, MemberNumber(3));
+    let order = QueuedCacheOperation::MakePrimary(SHARD, MemberNumber(3));
     region.change(|cache| cache.orders.push(order)).await;
     while primary(&region.cache().await.record) == Some(MemberNumber(1)) {
         region.step().await.expect("another member comes to lead");

@@ -3,8 +3,8 @@
 use quorate_base::{UnixMillis, daily_window_began};
 
 use crate::model::{
-    Cache, CacheOperation, CacheStatus, DesiredState, MemberNumber, ShardNumber, Snapshot,
-    SnapshotSource, SnapshotStatus,
+    Cache, CacheStatus, DesiredCacheState, MemberNumber, QueuedCacheOperation, ShardNumber,
+    Snapshot, SnapshotStatus, SnapshotTrigger,
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -19,7 +19,7 @@ pub fn decide_daily(
     now: UnixMillis,
 ) -> Option<String> {
     let free = cache.status == CacheStatus::Available
-        && cache.desired == DesiredState::Running
+        && cache.desired == DesiredCacheState::Running
         && cache.orders.is_empty()
         && cache.restore_from.is_none();
     if !free || !cache.has_snapshots() || cache.settings.snapshot_retention_days == 0 {
@@ -61,7 +61,7 @@ pub fn is_last_backup<'a>(
     mut all: impl Iterator<Item = &'a Snapshot>,
 ) -> bool {
     let is_backup = |s: &Snapshot| {
-        s.source == SnapshotSource::Automated
+        s.source == SnapshotTrigger::Automated
             && s.status == SnapshotStatus::Available
             && s.resource_id == snapshot.resource_id
     };
@@ -94,7 +94,7 @@ pub fn decide_upkeep(
             SnapshotMaintenanceAction::Keep
         }
         SnapshotStatus::Creating => SnapshotMaintenanceAction::Abandon,
-        _ if snapshot.source == SnapshotSource::Manual || is_needed => {
+        _ if snapshot.source == SnapshotTrigger::Manual || is_needed => {
             SnapshotMaintenanceAction::Keep
         }
         SnapshotStatus::Restoring => SnapshotMaintenanceAction::Keep,
@@ -114,9 +114,8 @@ pub fn decide_upkeep(
 
 /// Whether the cache has a pending request for a snapshot of this name.
 fn is_taken_of(cache: &Cache, name: &str) -> bool {
-    let ordered = |order: &CacheOperation| matches!(order, CacheOperation::Snapshot { name: n, .. } if n == name);
-    let last =
-        matches!(&cache.desired, DesiredState::Deleted { final_snapshot: Some(n) } if n == name);
+    let ordered = |order: &QueuedCacheOperation| matches!(order, QueuedCacheOperation::Snapshot { name: n, .. } if n == name);
+    let last = matches!(&cache.desired, DesiredCacheState::Deleted { final_snapshot: Some(n) } if n == name);
     last || cache.orders.iter().any(ordered)
 }
 
@@ -191,7 +190,7 @@ mod tests {
             |c| c.settings.snapshot_retention_days = 0,
             |c| c.status = CacheStatus::Modifying,
             |c| {
-                c.desired = DesiredState::Deleted {
+                c.desired = DesiredCacheState::Deleted {
                     final_snapshot: None,
                 }
             },
@@ -213,7 +212,7 @@ mod tests {
         cache.settings.snapshot_retention_days = 2;
         let mut snapshot = fixture::snapshot(&cache);
         snapshot.status = SnapshotStatus::Available;
-        snapshot.source = SnapshotSource::Automated;
+        snapshot.source = SnapshotTrigger::Automated;
         let upkeep = |snapshot: &Snapshot, own, in_use, days| {
             decide_upkeep("s", snapshot, own, in_use, UnixMillis(days * DAY_MS))
         };
@@ -233,7 +232,7 @@ mod tests {
             upkeep(&snapshot, None, false, 0),
             SnapshotMaintenanceAction::Expire
         );
-        snapshot.source = SnapshotSource::Manual;
+        snapshot.source = SnapshotTrigger::Manual;
         assert_eq!(
             upkeep(&snapshot, None, false, 99),
             SnapshotMaintenanceAction::Keep
@@ -244,7 +243,7 @@ mod tests {
     fn the_last_backup_is_the_newest_automated_one_that_is_whole() {
         let of = |day, status| Snapshot {
             status,
-            source: SnapshotSource::Automated,
+            source: SnapshotTrigger::Automated,
             created_at: UnixMillis(day * DAY_MS),
             ..fixture::snapshot(&fixture::cache(2))
         };
@@ -267,11 +266,13 @@ mod tests {
         assert_eq!(upkeep(None), SnapshotMaintenanceAction::Abandon);
         let name = String::from("s");
         let member = None;
-        cache.orders.push(CacheOperation::Snapshot { name, member });
+        cache
+            .orders
+            .push(QueuedCacheOperation::Snapshot { name, member });
         assert_eq!(upkeep(Some(&cache)), SnapshotMaintenanceAction::Keep);
         cache.orders.clear();
         let final_snapshot = Some(String::from("s"));
-        cache.desired = DesiredState::Deleted { final_snapshot };
+        cache.desired = DesiredCacheState::Deleted { final_snapshot };
         assert_eq!(upkeep(Some(&cache)), SnapshotMaintenanceAction::Keep);
     }
 }

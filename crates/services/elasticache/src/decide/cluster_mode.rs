@@ -10,11 +10,11 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use quorate_engines::redis::{ClusterNode, ClusterNodeId, ClusterPrimaryState, SLOTS};
+use quorate_engines::redis::{NodesConfPrimaryState, RedisClusterNode, RedisClusterNodeId, SLOTS};
 
-use crate::decide::slots::{covers, without};
+use crate::decide::slot_assignment::{covers, without};
 use crate::model::{
-    CacheTopology, MemberNumber, MemberState, Shard, ShardMember, ShardNumber, SlotRange,
+    CacheTopology, MemberLifecycleState, MemberNumber, Shard, ShardMember, ShardNumber, SlotRange,
 };
 
 /// How long a crashed primary waits for the Redis Cluster to elect a replacement, before it restarts as primary itself.
@@ -44,7 +44,7 @@ pub struct ClusterModeInputs<'a> {
     /// This cache node's shard, and its number in the shard.
     pub own: (ShardNumber, MemberNumber),
     /// The cluster's nodes, as this node's server reports them in `CLUSTER NODES`.
-    pub nodes: &'a [ClusterNode],
+    pub nodes: &'a [RedisClusterNode],
     /// For a replica: whether its link to the primary is up, and no full sync is in progress.
     pub linked: bool,
     /// Whether the server has every write that it ever acknowledged.
@@ -69,9 +69,9 @@ pub enum ClusterModeStep {
     /// Send CLUSTER MEET for the engine at this address.
     Meet(SocketAddr),
     /// Send `CLUSTER FORGET` for this node.
-    Forget(ClusterNodeId),
+    Forget(RedisClusterNodeId),
     /// Become a replica of this cluster node.
-    Follow(ClusterNodeId),
+    Follow(RedisClusterNodeId),
     /// Claim these unassigned hash slots.
     AddSlots(Vec<SlotRange>),
     /// Claim these hash slots, even if Redis Cluster's gossip still shows an owner. According to the catalog, every other shard has
@@ -88,7 +88,7 @@ pub enum ClusterModeStep {
         /// The hash slots to migrate.
         slots: Vec<u16>,
         /// The Redis Cluster node id of the primary that receives the slots.
-        to: ClusterNodeId,
+        to: RedisClusterNodeId,
         /// The target node's address.
         address: SocketAddr,
     },
@@ -99,7 +99,7 @@ pub enum ClusterModeStep {
 /// Decides the next step for a member whose engine runs.
 #[must_use]
 pub fn decide_cluster(facts: &ClusterModeInputs<'_>) -> Option<ClusterModeStep> {
-    let sight = ClusterNodeView::new(facts)?;
+    let sight = ResolvedClusterModeInputs::new(facts)?;
     sight
         .elected()
         .or_else(|| sight.join())
@@ -116,7 +116,7 @@ pub fn decide_cluster(facts: &ClusterModeInputs<'_>) -> Option<ClusterModeStep> 
 /// Whether the server has the role, primary or replica, that the catalog assigns to it.
 #[must_use]
 pub fn has_its_role(facts: &ClusterModeInputs<'_>) -> bool {
-    let Some(sight) = ClusterNodeView::new(facts) else {
+    let Some(sight) = ResolvedClusterModeInputs::new(facts) else {
         return false;
     };
     if sight.is_primary() {
@@ -135,7 +135,7 @@ pub fn is_formed(facts: &ClusterModeInputs<'_>) -> bool {
 
 /// Whether the engine of a replica considers its primary down.
 #[must_use]
-pub fn is_primary_lost(nodes: &[ClusterNode]) -> bool {
+pub fn is_primary_lost(nodes: &[RedisClusterNode]) -> bool {
     let own = nodes.iter().find(|node| node.myself);
     let Some(follows) = own.and_then(|own| own.follows.as_ref()) else {
         return false;
@@ -146,7 +146,7 @@ pub fn is_primary_lost(nodes: &[ClusterNode]) -> bool {
 
 /// Whether this server knows every cluster node that the catalog lists with a server.
 #[must_use]
-pub fn knows_all(topology: &CacheTopology, nodes: &[ClusterNode]) -> bool {
+pub fn knows_all(topology: &CacheTopology, nodes: &[RedisClusterNode]) -> bool {
     let mut members = members_with_engine(topology);
     members.all(|at| nodes.iter().any(|n| n.address == Some(at) && !n.handshake))
 }
@@ -157,7 +157,7 @@ pub fn knows_all(topology: &CacheTopology, nodes: &[ClusterNode]) -> bool {
 pub fn successor_of(
     shard: &Shard,
     own: MemberNumber,
-    lead: ClusterPrimaryState,
+    lead: NodesConfPrimaryState,
 ) -> Option<MemberNumber> {
     let successor = shard.primary.filter(|primary| *primary != own);
     successor.filter(|_| lead.epoch < shard.elected || !lead.has_slots)
@@ -185,21 +185,21 @@ pub fn wait_to_start(
         return Some("another member is about to become primary");
     }
     let mut others = shard.members.iter().filter(|(number, _)| **number != own);
-    let electable = others.any(|(_, member)| member.state == MemberState::Running);
+    let electable = others.any(|(_, member)| member.state == MemberLifecycleState::Running);
     let lacks = (leads || shard.primary == Some(own)) && may_lack && electable;
     lacks.then_some("the cluster may elect another primary")
 }
 
 /// The inputs for deciding a Redis Cluster node's next step, with its own shard and its own `CLUSTER NODES` entry looked up.
-struct ClusterNodeView<'a> {
+struct ResolvedClusterModeInputs<'a> {
     facts: &'a ClusterModeInputs<'a>,
     shard: &'a Shard,
-    own: &'a ClusterNode,
+    own: &'a RedisClusterNode,
 }
 
-impl<'a> ClusterNodeView<'a> {
-    fn new(facts: &'a ClusterModeInputs<'a>) -> Option<ClusterNodeView<'a>> {
-        Some(ClusterNodeView {
+impl<'a> ResolvedClusterModeInputs<'a> {
+    fn new(facts: &'a ClusterModeInputs<'a>) -> Option<ResolvedClusterModeInputs<'a>> {
+        Some(ResolvedClusterModeInputs {
             facts,
             shard: facts.topology.shards.get(&facts.own.0)?,
             own: facts.nodes.iter().find(|node| node.myself)?,
@@ -220,14 +220,14 @@ impl<'a> ClusterNodeView<'a> {
         self.shard.takeover == Some(self.me()) || coordinated == Some(self.me())
     }
 
-    fn node_of(&self, member: &ShardMember) -> Option<&'a ClusterNode> {
+    fn node_of(&self, member: &ShardMember) -> Option<&'a RedisClusterNode> {
         let at = member.address?;
         let mut nodes = self.facts.nodes.iter();
         nodes.find(|node| node.address == Some(at) && !node.handshake)
     }
 
     /// The `CLUSTER NODES` entry of the shard's primary according to the catalog, if that server is a primary and responsive.
-    fn primary_of(&self, shard: &Shard) -> Option<&'a ClusterNode> {
+    fn primary_of(&self, shard: &Shard) -> Option<&'a RedisClusterNode> {
         let node = self.node_of(shard.primary_member()?)?;
         (node.leads && !node.suspected && !node.failed).then_some(node)
     }
@@ -272,12 +272,12 @@ impl<'a> ClusterNodeView<'a> {
 
     /// Whether a Redis Cluster node that the catalog does not list may be one of the cache's own nodes, whose address is not known
     /// yet. With TLS, such a node can appear with port 0.
-    fn may_be_joining(&self, node: &ClusterNode) -> bool {
+    fn may_be_joining(&self, node: &RedisClusterNode) -> bool {
         let is_unsure = |at: SocketAddr| self.facts.forming || at.port() == 0;
         node.address.is_some_and(is_unsure) && !node.suspected && !node.failed
     }
 
-    fn is_member(&self, node: &ClusterNode) -> bool {
+    fn is_member(&self, node: &RedisClusterNode) -> bool {
         let mut shards = self.facts.topology.shards.values();
         let found = node
             .address
@@ -287,7 +287,7 @@ impl<'a> ClusterNodeView<'a> {
 
     /// Whether a Redis Cluster node that no longer belongs to the cache has been replaced. It has been if the shard to which the
     /// catalog assigns its hash slots has a responsive primary.
-    fn is_succeeded(&self, node: &ClusterNode) -> bool {
+    fn is_succeeded(&self, node: &RedisClusterNode) -> bool {
         let mut shards = self.facts.topology.shards.values();
         let owner = shards.find(|shard| {
             let mut ranges = shard.slots.iter();
@@ -417,13 +417,13 @@ fn takes(shard: &Shard, slot: u16) -> bool {
     covers(shard.slots_wanted.as_deref().unwrap_or_default(), slot)
 }
 
-fn ranges_at(node: &ClusterNode) -> impl Iterator<Item = SlotRange> {
+fn ranges_at(node: &RedisClusterNode) -> impl Iterator<Item = SlotRange> {
     node.slots
         .iter()
         .map(|&(first, last)| SlotRange { first, last })
 }
 
-fn count_slots(node: &ClusterNode) -> usize {
+fn count_slots(node: &RedisClusterNode) -> usize {
     let ranges = node.slots.iter();
     ranges
         .map(|(first, last)| usize::from(last - first) + 1)
@@ -433,7 +433,7 @@ fn count_slots(node: &ClusterNode) -> usize {
 /// The addresses of the members that have an engine and are not being removed.
 fn members_with_engine(topology: &CacheTopology) -> impl Iterator<Item = SocketAddr> {
     let members = topology.shards.values().flat_map(|s| s.members.values());
-    let stay = members.filter(|member| member.state != MemberState::Leaving);
+    let stay = members.filter(|member| member.state != MemberLifecycleState::Leaving);
     stay.filter_map(|member| member.address)
 }
 

@@ -10,11 +10,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::promotion_safety::{InMemoryDataState, may_promote, witnesses};
+use super::promotion_safety::{ServerDataIntegrity, may_promote, witnesses};
 use crate::decide::failover::{ShardMemberReports, is_primary_gone, saw_death};
 use crate::model::{
-    CacheTopology, EngineState, MemberNumber, MemberReport, MemberState, ReplicationLink, Shard,
-    ShardNumber,
+    CacheTopology, MemberLifecycleState, MemberNumber, MemberReport, ReplicationLink,
+    ReportedEngineState, Shard, ShardNumber,
 };
 
 /// How long the controller waits for a Redis Cluster failover election. A replica requests votes after about two seconds, and
@@ -39,7 +39,7 @@ pub fn decide_takeover(
     let report = |number: &ShardNumber, member| reports.get(number)?.get(&member);
     let leads = |number: &ShardNumber, shard: &Shard| {
         let primary = shard.primary.and_then(|primary| report(number, primary));
-        primary.is_some_and(|report| report.engine == EngineState::Leading)
+        primary.is_some_and(|report| report.engine == ReportedEngineState::Leading)
     };
     let shards = &topology.shards;
     let voters = || shards.iter().filter(|(_, shard)| !shard.slots.is_empty());
@@ -62,7 +62,7 @@ pub fn decide_takeover(
             // is gone or has restarted loses the designation.
             let is_able = |to: &MemberNumber| {
                 let report = report(number, *to);
-                report.is_some_and(|r| r.primary_lost || r.engine == EngineState::Leading)
+                report.is_some_and(|r| r.primary_lost || r.engine == ReportedEngineState::Leading)
             };
             let votes = can_vote && !shard.slots.is_empty();
             let lost_ms_min = if votes { VOTE_WAIT_MS } else { 0 };
@@ -85,15 +85,15 @@ pub fn decide_takeover(
 
 fn may_promote_now(shard: &Shard, reports: &ShardMemberReports) -> bool {
     let state = |number| match reports.get(&number) {
-        Some(report) if report.is_whole => InMemoryDataState::Intact,
-        Some(_) => InMemoryDataState::Lost,
-        None => InMemoryDataState::Silent,
+        Some(report) if report.is_whole => ServerDataIntegrity::Intact,
+        Some(_) => ServerDataIntegrity::Lost,
+        None => ServerDataIntegrity::Silent,
     };
     let is_dead = reports.values().any(|report| report.primary_dead);
     let primary = shard
         .primary
         .filter(|_| !is_dead)
-        .map_or(InMemoryDataState::Lost, state);
+        .map_or(ServerDataIntegrity::Lost, state);
     may_promote(
         primary,
         &witnesses(shard).into_iter().map(state).collect::<Vec<_>>(),
@@ -111,7 +111,7 @@ fn successor(
 ) -> Option<MemberNumber> {
     let runs = |number: &MemberNumber| {
         let member = shard.members.get(number);
-        member.is_some_and(|member| member.state == MemberState::Running)
+        member.is_some_and(|member| member.state == MemberLifecycleState::Running)
     };
     // A report of an earlier epoch is about an earlier primary.
     let has_lost = |report: &MemberReport| report.primary_lost && report.epoch >= shard.epoch;
@@ -136,7 +136,7 @@ mod tests {
 
     fn replica(offset: u64, linked: bool, lost: bool, lacks_nothing: bool) -> MemberReport {
         MemberReport {
-            engine: EngineState::Following,
+            engine: ReportedEngineState::Following,
             epoch: Epoch(1),
             started: 0,
             link: Some(ReplicationLink {
@@ -242,7 +242,7 @@ mod tests {
             "the primary may not go on without it"
         );
         let back = MemberReport {
-            engine: EngineState::Leading,
+            engine: ReportedEngineState::Leading,
             ..replica(10, false, false, true)
         };
         reports.insert(MemberNumber(1), back);

@@ -2,22 +2,22 @@
 
 use std::net::SocketAddr;
 
-use quorate_engines::redis::{ClusterNode, RedisServerInfo};
+use quorate_engines::redis::{RedisClusterNode, RedisServerInfo};
 
-use crate::model::{MemberState, ShardMember};
+use crate::model::{MemberLifecycleState, ShardMember};
 
 /// Whether a cache node's disk may lack writes that the node acknowledged. `ended_in_order` says whether its engine last shut down
 /// cleanly.
 #[must_use]
 pub fn may_lack(record: &ShardMember, ended_in_order: bool) -> bool {
-    record.state == MemberState::Running && !ended_in_order
+    record.state == MemberLifecycleState::Running && !ended_in_order
 }
 
 /// Whether an engine that is about to start has all acknowledged writes. A replica that has never run as one has nothing: it must
 /// sync from its primary first.
 #[must_use]
 pub fn starts_whole(record: &ShardMember, ended_in_order: bool, is_replica: bool) -> bool {
-    let begins = record.state != MemberState::Running && is_replica;
+    let begins = record.state != MemberLifecycleState::Running && is_replica;
     !begins && !may_lack(record, ended_in_order)
 }
 
@@ -64,7 +64,7 @@ pub fn has_its_epoch(
 /// The agent notices a completed sync only at its next poll. If a new primary dies before that, its successor may lack its first
 /// writes.
 #[must_use]
-pub fn copied_epoch(info: &RedisServerInfo, nodes: &[ClusterNode]) -> Option<u64> {
+pub fn copied_epoch(info: &RedisServerInfo, nodes: &[RedisClusterNode]) -> Option<u64> {
     let own = nodes.iter().find(|node| node.myself)?;
     let is_same = match (&info.replica, &own.follows) {
         (None, None) => true,
@@ -107,7 +107,7 @@ mod tests {
         let mut member = member.clone();
         assert!(starts_whole(&member, true, true));
         assert!(!starts_whole(&member, false, true));
-        member.state = MemberState::Placed;
+        member.state = MemberLifecycleState::Placed;
         assert!(!starts_whole(&member, true, true));
         assert!(starts_whole(&member, false, false), "the first primary");
     }

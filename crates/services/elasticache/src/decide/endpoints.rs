@@ -10,17 +10,17 @@ use std::net::{IpAddr, SocketAddr};
 
 use quorate_base::{Epoch, RegionName};
 use quorate_control::{
-    ClusterConfiguration, Endpoint, EndpointAddress, EndpointProtocol, endpoint_name,
+    CacheClusterTopology, Endpoint, EndpointAddress, EndpointProtocol, endpoint_name,
 };
 
 use crate::model::{
-    Cache, CacheKind, DesiredState, EngineState, MemberNumber, MemberReport, MemberState, Shard,
-    ShardMember, ShardNumber,
+    Cache, CacheKind, DesiredCacheState, MemberLifecycleState, MemberNumber, MemberReport,
+    ReportedEngineState, Shard, ShardMember, ShardNumber,
 };
 
 /// The observed state of a cache node's server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ObservedMemberState {
+pub enum EndpointTargetState {
     /// The cache node's host has stopped renewing its lease with the catalog's leader, and counts as down.
     Away,
     /// The cache node's host is up, but its server does not answer.
@@ -35,16 +35,16 @@ pub enum ObservedMemberState {
 }
 
 /// The observed states of a cache's members. A missing member's state is unknown, and earlier decisions about it stay.
-pub type ObservedMemberStates = BTreeMap<(ShardNumber, MemberNumber), ObservedMemberState>;
+pub type ObservedMemberStates = BTreeMap<(ShardNumber, MemberNumber), EndpointTargetState>;
 
-impl ObservedMemberState {
+impl EndpointTargetState {
     /// Derives a cache server's observed state from its agent's report.
     #[must_use]
-    pub fn of(report: &MemberReport) -> ObservedMemberState {
+    pub fn of(report: &MemberReport) -> EndpointTargetState {
         match report.engine {
-            EngineState::Down | EngineState::Starting => ObservedMemberState::Down,
-            EngineState::Leading => ObservedMemberState::Leads,
-            EngineState::Following => ObservedMemberState::Follows {
+            ReportedEngineState::Down | ReportedEngineState::Starting => EndpointTargetState::Down,
+            ReportedEngineState::Leading => EndpointTargetState::Leads,
+            ReportedEngineState::Following => EndpointTargetState::Follows {
                 linked: report.link.is_some_and(|link| link.up && !link.copying),
             },
         }
@@ -193,7 +193,7 @@ fn main_endpoint(
         return Endpoint {
             // The proxies in front of the servers advertise the gateway's address to clients, so that all nodes report the same
             // one.
-            cluster: Some(ClusterConfiguration {
+            cluster: Some(CacheClusterTopology {
                 version: 1,
                 nodes: vec![at.on(gateway)],
                 names: Vec::new(),
@@ -229,7 +229,8 @@ fn writer(cache: &Cache) -> Option<SocketAddr> {
 
 /// The address of a cache node's server, if both the cache and the node should be running.
 fn serving(cache: &Cache, member: &ShardMember) -> Option<SocketAddr> {
-    let wanted = cache.desired == DesiredState::Running && member.state == MemberState::Running;
+    let wanted = cache.desired == DesiredCacheState::Running
+        && member.state == MemberLifecycleState::Running;
     member.address.filter(|_| wanted)
 }
 
@@ -239,7 +240,7 @@ fn chosen(
     sights: &ObservedMemberStates,
     present: Option<&Endpoint>,
     primaries_too: bool,
-    fits: impl Fn(ObservedMemberState) -> bool,
+    fits: impl Fn(EndpointTargetState) -> bool,
 ) -> Vec<SocketAddr> {
     let was_target = |address| present.is_some_and(|e| e.targets.contains(&address));
     let mut targets = Vec::new();
@@ -266,7 +267,7 @@ fn answering(
     chosen(cache, sights, present, true, |sight| {
         matches!(
             sight,
-            ObservedMemberState::Leads | ObservedMemberState::Follows { .. }
+            EndpointTargetState::Leads | EndpointTargetState::Follows { .. }
         )
     })
 }
@@ -278,7 +279,7 @@ fn readers(
     present: Option<&Endpoint>,
 ) -> Vec<SocketAddr> {
     let mut targets = chosen(cache, sights, present, false, |sight| {
-        sight == ObservedMemberState::Follows { linked: true }
+        sight == EndpointTargetState::Follows { linked: true }
     });
     if targets.is_empty() {
         targets.extend(writer(cache));
@@ -292,20 +293,20 @@ fn configuration(
     cache: &Cache,
     present: Option<&Endpoint>,
     gateway: IpAddr,
-) -> ClusterConfiguration {
+) -> CacheClusterTopology {
     let members = cache
         .topology
         .shards
         .values()
         .flat_map(|shard| shard.members.values());
     let nodes: Vec<SocketAddr> = members
-        .filter(|member| member.address.is_some() && member.state != MemberState::Leaving)
+        .filter(|member| member.address.is_some() && member.state != MemberLifecycleState::Leaving)
         .map(|member| member.endpoint.on(gateway))
         .collect();
     let reported = present.and_then(|endpoint| endpoint.cluster.as_ref());
     let version = reported.map_or(0, |reported| reported.version);
     let same = reported.is_some_and(|reported| reported.nodes == nodes);
-    ClusterConfiguration {
+    CacheClusterTopology {
         version: if same { version } else { version + 1 }.max(cache.configuration_version),
         nodes,
         names: Vec::new(),
@@ -320,14 +321,14 @@ mod tests {
     const GATEWAY: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
     const SHARD: ShardNumber = ShardNumber(1);
 
-    fn sights(of: &[(u16, ObservedMemberState)]) -> ObservedMemberStates {
+    fn sights(of: &[(u16, EndpointTargetState)]) -> ObservedMemberStates {
         let entry =
-            |(number, sight): &(u16, ObservedMemberState)| ((SHARD, MemberNumber(*number)), *sight);
+            |(number, sight): &(u16, EndpointTargetState)| ((SHARD, MemberNumber(*number)), *sight);
         of.iter().map(entry).collect()
     }
 
-    fn linked(linked: bool) -> ObservedMemberState {
-        ObservedMemberState::Follows { linked }
+    fn linked(linked: bool) -> EndpointTargetState {
+        EndpointTargetState::Follows { linked }
     }
 
     fn decide(cache: &Cache, sights: &ObservedMemberStates) -> BTreeMap<String, Endpoint> {
@@ -342,13 +343,13 @@ mod tests {
             (vec![(2, linked(false)), (3, linked(true))], vec![3]),
             (
                 vec![
-                    (2, ObservedMemberState::Away),
-                    (3, ObservedMemberState::Down),
+                    (2, EndpointTargetState::Away),
+                    (3, EndpointTargetState::Down),
                 ],
                 vec![1],
             ),
             (
-                vec![(2, ObservedMemberState::Leads), (3, linked(false))],
+                vec![(2, EndpointTargetState::Leads), (3, linked(false))],
                 vec![1],
             ),
             (vec![], vec![1]),
@@ -366,12 +367,12 @@ mod tests {
         let cache = cache(3);
         let seen = sights(&[(2, linked(true)), (3, linked(true))]);
         let present = decide(&cache, &seen);
-        let after = |seen: &[(u16, ObservedMemberState)]| {
+        let after = |seen: &[(u16, EndpointTargetState)]| {
             let wanted = decide_endpoints("c", &cache, &sights(seen), &present, GATEWAY);
             wanted["elasticache:c:reader"].targets.clone()
         };
         assert_eq!(after(&[]), [at(2), at(3)]);
-        assert_eq!(after(&[(2, ObservedMemberState::Away)]), [at(3)]);
+        assert_eq!(after(&[(2, EndpointTargetState::Away)]), [at(3)]);
     }
 
     #[test]
@@ -381,7 +382,7 @@ mod tests {
         let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
         shard.primary = Some(MemberNumber(2));
         shard.epoch = shard.epoch.next();
-        let seen = sights(&[(1, ObservedMemberState::Away)]);
+        let seen = sights(&[(1, EndpointTargetState::Away)]);
         let after = decide_endpoints("c", &cache, &seen, &before, GATEWAY);
         assert_eq!(before["elasticache:c"].targets, [at(1)]);
         assert_eq!(after["elasticache:c"].targets, [at(2)]);
@@ -397,11 +398,11 @@ mod tests {
     fn members_are_reached_while_they_run() {
         let mut cache = cache(2);
         let members = &mut cache.topology.shards.get_mut(&SHARD).unwrap().members;
-        members.get_mut(&MemberNumber(2)).unwrap().state = MemberState::Placed;
+        members.get_mut(&MemberNumber(2)).unwrap().state = MemberLifecycleState::Placed;
         let wanted = decide(&cache, &ObservedMemberStates::new());
         assert_eq!(wanted["elasticache:c/0001/001"].targets, [at(1)]);
         assert!(wanted["elasticache:c/0001/002"].targets.is_empty());
-        cache.desired = DesiredState::Deleted {
+        cache.desired = DesiredCacheState::Deleted {
             final_snapshot: None,
         };
         let wanted = decide(&cache, &ObservedMemberStates::new());
@@ -424,9 +425,9 @@ mod tests {
     fn the_loss_of_a_memcached_node_moves_no_keys_and_a_change_of_nodes_raises_the_version() {
         let mut cache = memcached(3);
         let all = sights(&[
-            (1, ObservedMemberState::Leads),
-            (2, ObservedMemberState::Leads),
-            (3, ObservedMemberState::Leads),
+            (1, EndpointTargetState::Leads),
+            (2, EndpointTargetState::Leads),
+            (3, EndpointTargetState::Leads),
         ]);
         let first = decide(&cache, &all);
         let reported = first["elasticache:c"].cluster.clone().unwrap();
@@ -441,16 +442,16 @@ mod tests {
         assert_eq!(first["elasticache:c"].protocol, EndpointProtocol::Memcached);
 
         let lost = sights(&[
-            (1, ObservedMemberState::Leads),
-            (2, ObservedMemberState::Away),
-            (3, ObservedMemberState::Leads),
+            (1, EndpointTargetState::Leads),
+            (2, EndpointTargetState::Away),
+            (3, EndpointTargetState::Leads),
         ]);
         let second = decide_endpoints("c", &cache, &lost, &first, GATEWAY);
         assert_eq!(second["elasticache:c"].targets, [at(1), at(3)]);
         assert_eq!(second["elasticache:c"].cluster, Some(reported));
 
         let members = &mut cache.topology.shards.get_mut(&SHARD).unwrap().members;
-        members.get_mut(&MemberNumber(2)).unwrap().state = MemberState::Leaving;
+        members.get_mut(&MemberNumber(2)).unwrap().state = MemberLifecycleState::Leaving;
         let third = decide_endpoints("c", &cache, &lost, &second, GATEWAY);
         let reported = third["elasticache:c"].cluster.clone().unwrap();
         assert_eq!((reported.version, reported.nodes.len()), (2, 2));

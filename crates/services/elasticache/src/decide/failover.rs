@@ -20,8 +20,8 @@ use quorate_base::ZoneName;
 use super::promotion_safety::witnesses;
 use crate::decide::member::ELECTION_WAIT_MS;
 use crate::model::{
-    Cache, CacheKind, EngineState, MemberNumber, MemberReport, MemberState, SentinelCacheView,
-    Shard,
+    Cache, CacheKind, MemberLifecycleState, MemberNumber, MemberReport, ReportedEngineState,
+    SentinelCacheView, Shard,
 };
 
 /// For this long after a primary's confirmed crash, the controller may promote a replica without an election. Sentinels and Redis
@@ -53,14 +53,14 @@ pub fn is_watched(cache: &Cache, shard: &Shard) -> bool {
         && !cache.settings.cluster_mode
         && shard
             .replicas()
-            .any(|(_, member)| member.state == MemberState::Running)
+            .any(|(_, member)| member.state == MemberLifecycleState::Running)
 }
 
 /// The address of the primary that Sentinels should monitor; none before its server has started, and during a planned switchover.
 #[must_use]
 pub fn primary_to_watch(cache: &Cache, shard: &Shard) -> Option<SocketAddr> {
     let primary = shard.primary_member()?;
-    let runs = primary.state == MemberState::Running;
+    let runs = primary.state == MemberLifecycleState::Running;
     let wanted = runs && is_watched(cache, shard) && shard.coordinated.is_none();
     primary.address.filter(|_| wanted)
 }
@@ -100,10 +100,10 @@ pub fn furthest(
 ) -> Option<MemberNumber> {
     let running = shard
         .replicas()
-        .filter(|(_, member)| member.state == MemberState::Running);
+        .filter(|(_, member)| member.state == MemberLifecycleState::Running);
     let able = running.filter_map(|(number, _)| {
         let report = reports.get(&number)?;
-        let able = report.engine == EngineState::Following && fits(report);
+        let able = report.engine == ReportedEngineState::Following && fits(report);
         able.then_some((report.offset, Reverse(number)))
     });
     able.max().map(|(_, number)| number.0)
@@ -125,8 +125,8 @@ pub fn decide_replacement_primary(
 #[must_use]
 pub fn is_primary_gone(shard: &Shard, reports: &ShardMemberReports) -> bool {
     let leads_nobody = |report: &MemberReport| match report.engine {
-        EngineState::Down => true,
-        EngineState::Following => !report.is_whole,
+        ReportedEngineState::Down => true,
+        ReportedEngineState::Following => !report.is_whole,
         _ => false,
     };
     let report = shard.primary.map(|primary| reports.get(&primary));
@@ -151,7 +151,7 @@ pub fn decide_successor(
     let may_elect = seen.iter().any(|watched| watched.replicas > 0);
     let leads = |to: &MemberNumber| {
         let report = reports.get(to);
-        report.is_some_and(|report| report.engine == EngineState::Leading)
+        report.is_some_and(|report| report.engine == ReportedEngineState::Leading)
     };
     if let Some(to) = handing_over.filter(leads).filter(|_| !may_elect) {
         return Some(to);
@@ -177,7 +177,7 @@ pub fn decide_successor(
     let mut replicas = shard
         .replicas()
         .filter_map(|(number, _)| reports.get(&number));
-    let all = replicas.all(|report| report.engine == EngineState::Down || has_lost(report));
+    let all = replicas.all(|report| report.engine == ReportedEngineState::Down || has_lost(report));
     let able = |report: &MemberReport| has_lost(report) && fits(report) && is_current(report);
     furthest(shard, reports, able).filter(|_| all)
 }
@@ -193,7 +193,8 @@ fn successor_of_dead_primary(shard: &Shard, reports: &ShardMemberReports) -> Opt
     let mut replicas = shard
         .replicas()
         .filter_map(|(number, _)| reports.get(&number));
-    let all = replicas.all(|report| report.engine == EngineState::Down || report.primary_lost);
+    let all =
+        replicas.all(|report| report.engine == ReportedEngineState::Down || report.primary_lost);
     // A replica that has not synced from this primary since it started has an offset from another replication stream, which is not
     // comparable.
     let has_copied = |report: &MemberReport| report.is_whole && report.has_epoch == shard.epoch.0;
@@ -227,12 +228,12 @@ mod tests {
 
     const SHARD: ShardNumber = ShardNumber(1);
 
-    fn report(engine: EngineState, offset: u64, lost_ms: Option<u64>) -> MemberReport {
+    fn report(engine: ReportedEngineState, offset: u64, lost_ms: Option<u64>) -> MemberReport {
         MemberReport {
             engine,
             epoch: Epoch(1),
             started: 0,
-            link: (engine == EngineState::Following).then_some(ReplicationLink {
+            link: (engine == ReportedEngineState::Following).then_some(ReplicationLink {
                 up: lost_ms.is_none(),
                 copying: false,
                 lag_bytes: None,
@@ -287,8 +288,8 @@ mod tests {
 
     #[test]
     fn a_primary_that_dies_while_it_hands_over_is_followed_by_the_furthest() {
-        let lost = |offset, ms| report(EngineState::Following, offset, Some(ms));
-        let linked = |offset| report(EngineState::Following, offset, None);
+        let lost = |offset, ms| report(ReportedEngineState::Following, offset, Some(ms));
+        let linked = |offset| report(ReportedEngineState::Following, offset, None);
         let table = [
             (vec![(2, lost(5, 3_000)), (3, lost(9, 3_000))], Some(3)),
             (vec![(2, lost(5, 2_999)), (3, lost(9, 3_000))], None),
@@ -296,25 +297,31 @@ mod tests {
             (vec![(2, lost(5, 3_000))], Some(2)),
             // The case in which the lost primary had already completed a switchover to node 2.
             (
-                vec![(2, report(EngineState::Leading, 5, None)), (3, lost(9, 1))],
+                vec![
+                    (2, report(ReportedEngineState::Leading, 5, None)),
+                    (3, lost(9, 1)),
+                ],
                 Some(2),
             ),
             (
                 vec![
-                    (1, report(EngineState::Leading, 9, None)),
+                    (1, report(ReportedEngineState::Leading, 9, None)),
                     (2, lost(5, 9_000)),
                 ],
                 None,
             ),
             (
                 vec![
-                    (1, report(EngineState::Starting, 9, None)),
+                    (1, report(ReportedEngineState::Starting, 9, None)),
                     (2, lost(5, 9_000)),
                 ],
                 None,
             ),
             (
-                vec![(1, report(EngineState::Down, 0, None)), (2, lost(5, 9_000))],
+                vec![
+                    (1, report(ReportedEngineState::Down, 0, None)),
+                    (2, lost(5, 9_000)),
+                ],
                 Some(2),
             ),
         ];
@@ -327,7 +334,7 @@ mod tests {
     fn without_automatic_failover_a_lost_primary_is_followed_on_request_alone() {
         let mut cache = fixture::cache(3);
         cache.settings.automatic_failover = false;
-        let lost = |offset| report(EngineState::Following, offset, Some(60_000));
+        let lost = |offset| report(ReportedEngineState::Following, offset, Some(60_000));
         let reports =
             ShardMemberReports::from([(MemberNumber(2), lost(5)), (MemberNumber(3), lost(9))]);
         let shard = cache.topology.shards[&SHARD].clone();
@@ -344,9 +351,9 @@ mod tests {
     /// No Sentinel can hold an election, and the crashed primary is about to restart with possibly incomplete data.
     #[test]
     fn a_replica_that_lacks_nothing_leads_before_a_crashed_primary_does() {
-        let down = || (1, report(EngineState::Down, 0, None));
+        let down = || (1, report(ReportedEngineState::Down, 0, None));
         let lost = |number, offset, ms, is_whole| {
-            let report = report(EngineState::Following, offset, Some(ms));
+            let report = report(ReportedEngineState::Following, offset, Some(ms));
             (number, MemberReport { is_whole, ..report })
         };
         let table = [
@@ -366,7 +373,7 @@ mod tests {
 
     #[test]
     fn sentinels_that_know_a_replica_decide_and_those_that_know_none_are_waited_for() {
-        let lost = |ms| [(2, report(EngineState::Following, 5, Some(ms)))];
+        let lost = |ms| [(2, report(ReportedEngineState::Following, 5, Some(ms)))];
         let knows = |replicas| SentinelCacheView {
             others: 2,
             replicas,
@@ -381,9 +388,9 @@ mod tests {
     fn a_replaced_primary_that_has_not_copied_its_successor_does_not_lead_again() {
         let lost = |offset, has_epoch| MemberReport {
             has_epoch,
-            ..report(EngineState::Following, offset, Some(20_000))
+            ..report(ReportedEngineState::Following, offset, Some(20_000))
         };
-        let down = || (1, report(EngineState::Down, 0, None));
+        let down = || (1, report(ReportedEngineState::Down, 0, None));
         let table = [
             ([(2, lost(9, 3)), (3, lost(5, 4))], Some(3)),
             ([(2, lost(9, 4)), (3, lost(5, 4))], Some(2)),
@@ -403,7 +410,7 @@ mod tests {
             down: true,
         };
         let decide = |lost_ms, away_ms| {
-            let replica = report(EngineState::Following, 5, Some(lost_ms));
+            let replica = report(ReportedEngineState::Following, 5, Some(lost_ms));
             let reports = ShardMemberReports::from([(MemberNumber(2), replica)]);
             decide_successor(&cache, shard, &reports, away_ms, &[knows]).is_some()
         };

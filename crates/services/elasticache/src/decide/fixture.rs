@@ -7,8 +7,8 @@ use quorate_base::{Epoch, UnixMillis};
 
 use crate::model::{
     Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
-    DesiredState, MemberNumber, MemberState, PendingChanges, Shard, ShardMember, ShardNumber,
-    Snapshot, SnapshotSource, SnapshotStatus,
+    DesiredCacheState, MemberLifecycleState, MemberNumber, PendingChanges, Shard, ShardMember,
+    ShardNumber, Snapshot, SnapshotStatus, SnapshotTrigger,
 };
 
 /// Where the engine of a fixture's member listens.
@@ -29,7 +29,7 @@ pub(crate) fn cache(members: u16) -> Cache {
         let zone = ["us-east-1a-1", "us-east-1b-1", "us-east-1c-1"][usize::from(number - 1) % 3];
         let mut member = ShardMember::requested((7100 + number).into(), None, UnixMillis(0));
         member.node = Some(zone.parse().unwrap());
-        member.state = MemberState::Running;
+        member.state = MemberLifecycleState::Running;
         member.address = Some(at(number));
         shard.members.insert(MemberNumber(number), member);
     }
@@ -40,7 +40,7 @@ pub(crate) fn cache(members: u16) -> Cache {
         settings: settings(CacheEngine::Redis, members),
         pending: PendingChanges::default(),
         orders: Vec::new(),
-        desired: DesiredState::Running,
+        desired: DesiredCacheState::Running,
         status: CacheStatus::Available,
         status_detail: None,
         topology: CacheTopology {
@@ -109,7 +109,7 @@ pub(crate) fn snapshot(cache: &Cache) -> Snapshot {
         kind: cache.kind,
         settings: cache.settings.clone(),
         copied_from: None,
-        source: SnapshotSource::Manual,
+        source: SnapshotTrigger::Manual,
         status: SnapshotStatus::Creating,
         created_at: UnixMillis(0),
         shards: Vec::new(),

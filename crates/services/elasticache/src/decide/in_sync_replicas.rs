@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_engines::redis::ConnectedReplica;
 
-use crate::model::{MemberNumber, MemberState, Shard};
+use crate::model::{MemberLifecycleState, MemberNumber, Shard};
 
 /// A replica that has acknowledged nothing for this many seconds is no longer waited for.
 const SILENT_S_MAX: u64 = 3;
@@ -14,7 +14,7 @@ const SILENT_S_MAX: u64 = 3;
 pub fn responsive(shard: &Shard, followers: &[ConnectedReplica]) -> BTreeSet<MemberNumber> {
     let heard = followers.iter().filter(|f| f.silent_s < SILENT_S_MAX);
     let members = heard.filter_map(|follower| shard.member_at(follower.address));
-    let runs = |number: &MemberNumber| shard.members[number].state == MemberState::Running;
+    let runs = |number: &MemberNumber| shard.members[number].state == MemberLifecycleState::Running;
     members.filter(runs).collect()
 }
 

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::decide::slots::without;
-use crate::model::{Cache, CacheOperation, EngineVersion, MemberNumber, ShardNumber, SlotRange};
+use crate::decide::slot_assignment::without;
+use crate::model::{
+    Cache, InstalledCacheVersion, MemberNumber, QueuedCacheOperation, ShardNumber, SlotRange,
+};
 use crate::offerings::{effective_parameters, find_node_type};
 
 /// The most memory that the messages of one resharding step take, on the link to one other member.
@@ -16,7 +18,7 @@ pub fn memory_limit(
     node_type: &str,
     parameters: &BTreeMap<String, String>,
 ) -> Option<u64> {
-    let engine = EngineVersion {
+    let engine = InstalledCacheVersion {
         engine: cache.settings.engine,
         version: cache.settings.engine_version.clone(),
     };
@@ -86,7 +88,7 @@ pub fn keep_slots(
             *wanted = without(wanted, slots.iter().copied());
         }
     }
-    if let Some(CacheOperation::RemoveShards(going)) = cache.orders.first_mut()
+    if let Some(QueuedCacheOperation::RemoveShards(going)) = cache.orders.first_mut()
         && going.contains(&number)
     {
         going.retain(|it| *it != number);
@@ -137,7 +139,7 @@ mod tests {
         (shard.slots, shard.slots_wanted) = (range(10, 19), Some(Vec::new()));
         cache.topology.shards.insert(leaves, shard);
         (cache.settings.shards, cache.orders) =
-            (1, vec![CacheOperation::RemoveShards(vec![leaves])]);
+            (1, vec![QueuedCacheOperation::RemoveShards(vec![leaves])]);
         let before = cache.clone();
         keep_slots(&mut cache, (leaves, MemberNumber(2)), &range(15, 19));
         assert_eq!(cache, before, "only its primary knows its slots");

@@ -59,7 +59,7 @@ pub fn decide_memory(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{GB_BYTES as GB, UsageLimit};
+    use crate::model::{GB_BYTES as GB, ServerlessUsageLimit};
 
     #[test]
     fn the_limit_follows_the_data_within_the_bounds_and_the_host() {
@@ -73,7 +73,7 @@ mod tests {
             (0, 0, 1, 5 * GB + 9, Some(5 * GB), 5),
             (3, 0, 1, 0, None, 3),
         ] {
-            let storage_gb = UsageLimit {
+            let storage_gb = ServerlessUsageLimit {
                 minimum: Some(minimum),
                 maximum: Some(maximum),
             };

@@ -3,11 +3,11 @@
 //! A write that `WAIT 1` confirmed is on the primary and on any one replica. So the most advanced replica has it only if all of
 //! them can be compared.
 
-use crate::model::{MemberNumber, MemberState, Shard, ShardMember};
+use crate::model::{MemberLifecycleState, MemberNumber, Shard, ShardMember};
 
 /// The state of the data that a cache node's server holds in memory, as a failover decision sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum InMemoryDataState {
+pub(crate) enum ServerDataIntegrity {
     /// The cache node's server responds, and has every write that it ever confirmed.
     Intact,
     /// The cache node's server has exited, or has restarted and not resynced from its primary since.
@@ -20,23 +20,24 @@ pub(crate) enum InMemoryDataState {
 /// zone must not delay a failover.
 pub(crate) fn witnesses(shard: &Shard) -> Vec<MemberNumber> {
     let primary = shard.primary_member().and_then(ShardMember::zone);
-    let elsewhere = shard
-        .replicas()
-        .filter(|(_, member)| member.state == MemberState::Running && member.zone() != primary);
+    let elsewhere = shard.replicas().filter(|(_, member)| {
+        member.state == MemberLifecycleState::Running && member.zone() != primary
+    });
     elsewhere.map(|(number, _)| number).collect()
 }
 
 /// Whether the most advanced replica may be promoted without delay: it has every acknowledged write, or no better copy can return.
-pub(crate) fn may_promote(primary: InMemoryDataState, witnesses: &[InMemoryDataState]) -> bool {
+pub(crate) fn may_promote(primary: ServerDataIntegrity, witnesses: &[ServerDataIntegrity]) -> bool {
     witnesses
         .iter()
-        .all(|state| *state == InMemoryDataState::Intact)
-        || (primary != InMemoryDataState::Silent && !witnesses.contains(&InMemoryDataState::Silent))
+        .all(|state| *state == ServerDataIntegrity::Intact)
+        || (primary != ServerDataIntegrity::Silent
+            && !witnesses.contains(&ServerDataIntegrity::Silent))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::InMemoryDataState::{Intact, Lost, Silent};
+    use super::ServerDataIntegrity::{Intact, Lost, Silent};
     use super::*;
     use crate::decide::fixture;
     use crate::model::ShardNumber;

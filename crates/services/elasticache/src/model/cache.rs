@@ -30,9 +30,9 @@ pub struct Cache {
     /// The changes that wait for the maintenance window, or (with `apply_now`) for the controller.
     pub pending: PendingChanges,
     /// The queued operations that users have requested, such as reboots and failovers, oldest first.
-    pub orders: Vec<CacheOperation>,
+    pub orders: Vec<QueuedCacheOperation>,
     /// Whether the cache should run or be deleted.
-    pub desired: DesiredState,
+    pub desired: DesiredCacheState,
     /// The cache's API status: a replication group's `Status`, or a cache cluster's `CacheClusterStatus`.
     pub status: CacheStatus,
     /// Why the status is not `available`, where there is more to say than the status.
@@ -127,7 +127,7 @@ impl PendingChanges {
 
 /// A one-time operation that a user requested, queued until it is executed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CacheOperation {
+pub enum QueuedCacheOperation {
     /// `RebootCacheCluster`: these members' engines restart.
     Reboot(ShardNumber, Vec<MemberNumber>),
     /// Fail this shard over, as a `TestFailover` call has requested.
@@ -150,7 +150,7 @@ pub enum CacheOperation {
 
 /// Whether a cache should be running or deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum DesiredState {
+pub enum DesiredCacheState {
     /// The cache's servers should run.
     Running,
     /// Take the final snapshot if one is named, then delete engines and data, and then the record.
@@ -176,12 +176,12 @@ impl Cache {
     }
 
     /// Queues a snapshot, a change of primary or a removal of members. It overtakes the orders of a change that is stuck.
-    pub fn order(&mut self, order: CacheOperation) {
+    pub fn order(&mut self, order: QueuedCacheOperation) {
         if !self.is_stuck() {
             return self.orders.push(order);
         }
-        if let CacheOperation::Remove(shard, going) = &order {
-            let needs_one = |it: &CacheOperation| matches!(it, CacheOperation::MakePrimary(of, to) if of == shard && going.contains(to));
+        if let QueuedCacheOperation::Remove(shard, going) = &order {
+            let needs_one = |it: &QueuedCacheOperation| matches!(it, QueuedCacheOperation::MakePrimary(of, to) if of == shard && going.contains(to));
             self.orders.retain(|it| !needs_one(it));
         }
         self.orders.insert(0, order);

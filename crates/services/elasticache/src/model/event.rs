@@ -11,7 +11,7 @@ pub struct Event {
     /// When the event happened.
     pub at: UnixMillis,
     /// The kind of resource.
-    pub source: EventSource,
+    pub source: CacheEventSourceType,
     /// The resource's identifier.
     pub source_id: String,
     /// One sentence; AWS's where AWS has one.
@@ -21,7 +21,7 @@ pub struct Event {
 /// `SourceType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum EventSource {
+pub enum CacheEventSourceType {
     /// A cache cluster.
     CacheCluster,
     /// A cache parameter group.

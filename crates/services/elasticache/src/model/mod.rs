@@ -4,39 +4,40 @@
 
 mod cache;
 mod event;
-mod host;
+mod installed_engines;
 mod parameter_group;
 mod report;
 mod sentinel;
 mod serverless;
 mod settings;
+mod shard_transitions;
 mod snapshot;
 mod status;
 mod subnet_group;
 mod topology;
-mod transitions;
 mod users;
 
 pub use cache::{
-    Cache, CacheKind, CacheOperation, DesiredState, PendingChanges, PendingNodeChange,
+    Cache, CacheKind, DesiredCacheState, PendingChanges, PendingNodeChange, QueuedCacheOperation,
 };
-pub use event::{Event, EventSource};
-pub use host::{CacheEngine, EngineVersion, HostEngineList};
-pub use parameter_group::{ParameterApplyState, ParameterGroup, settings_digest};
+pub use event::{CacheEventSourceType, Event};
+pub use installed_engines::{CacheEngine, HostEngineList, InstalledCacheVersion};
+pub use parameter_group::{AppliedParameterStatus, ParameterGroup, settings_digest};
 pub use report::{
-    EngineState, MemberReport, ReplicationLink, SentinelCacheView, SentinelReport, WATCH_KEY,
+    HostSentinelsReport, MemberReport, ReplicationLink, ReportedEngineState, SentinelCacheView,
+    WATCH_KEY,
 };
-pub use sentinel::{NodeSentinels, SentinelPasswords};
-pub use serverless::{GB_BYTES, ServerlessSettings, UsageLimit};
+pub use sentinel::{NodeSentinelAddresses, RegionSentinelPasswords};
+pub use serverless::{GB_BYTES, ServerlessSettings, ServerlessUsageLimit};
 pub use settings::{
-    CacheSettings, ClientAuth, Durability, LogDelivery, LogDestination, TokenHash,
+    CacheSettings, ClientAuth, Durability, LogDeliveryConfig, LogDestination, TokenHash,
     TransitEncryption,
 };
-pub use snapshot::{ShardSnapshotAttempt, Snapshot, SnapshotSource, SnapshotStatus};
+pub use snapshot::{ShardSnapshotAttempt, Snapshot, SnapshotStatus, SnapshotTrigger};
 pub use status::CacheStatus;
 pub use subnet_group::SubnetGroup;
 pub use topology::{
-    CacheTopology, InSyncReplicas, MemberNumber, MemberState, PlannedSwitchover, Shard,
+    CacheTopology, InSyncReplicas, MemberLifecycleState, MemberNumber, PlannedSwitchover, Shard,
     ShardMember, ShardNumber, SlotRange,
 };
 pub use users::{User, UserGroup, UserStatus};

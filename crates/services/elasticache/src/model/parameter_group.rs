@@ -26,7 +26,7 @@ pub struct ParameterGroup {
 
 /// The status of applying a parameter group to one member's engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ParameterApplyState {
+pub struct AppliedParameterStatus {
     /// The [`settings_digest`] of the settings that the engine was last given.
     pub digest: String,
     /// Whether a setting takes effect only at the engine's next start.
@@ -46,11 +46,11 @@ pub struct ParameterApplyState {
     pub generation: Option<u64>,
 }
 
-impl ParameterApplyState {
+impl AppliedParameterStatus {
     /// Whether this is the state of an engine whose parameter group sets nothing.
     #[must_use]
     pub fn is_default(&self) -> bool {
-        *self == ParameterApplyState::default()
+        *self == AppliedParameterStatus::default()
     }
 
     /// The cache node's `ParameterApplyStatus`. `wanted` is the digest of its parameter group's current settings.

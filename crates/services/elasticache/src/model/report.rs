@@ -13,7 +13,7 @@ use crate::model::{MemberNumber, ShardNumber};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
     /// Whether the cache server is down, is starting, or runs as a primary or a replica.
-    pub engine: EngineState,
+    pub engine: ReportedEngineState,
     /// The shard's failover epoch, as the reporting agent knows it.
     pub epoch: Epoch,
     /// The value of the record's `restarts` counter when the engine was started.
@@ -53,7 +53,7 @@ pub struct MemberReport {
 /// The run state and replication role of a cache node's server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum EngineState {
+pub enum ReportedEngineState {
     /// The cache server is not running.
     Down,
     /// The cache server has started, but is loading its data or does not answer yet.
@@ -85,7 +85,7 @@ impl MemberReport {
 
 /// The status that one host's Sentinels report for each cache that they monitor. Stored under `WATCH_KEY` among the host's reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SentinelReport {
+pub struct HostSentinelsReport {
     /// The Sentinels' view of each cache, by the cache's id.
     pub caches: BTreeMap<String, SentinelCacheView>,
 }

@@ -9,9 +9,9 @@ pub const GB_BYTES: u64 = 1 << 30;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerlessSettings {
     /// The serverless cache's limits on stored data in GB, `DataStorage`.
-    pub storage_gb: UsageLimit,
+    pub storage_gb: ServerlessUsageLimit,
     /// The serverless cache's limits on ECPUs per second, `ECPUPerSecond`.
-    pub ecpus_per_second: UsageLimit,
+    pub ecpus_per_second: ServerlessUsageLimit,
     /// The host name that the API reported at creation, if it differs from the endpoint's own address.
     pub host: Option<String>,
     /// The version of a serverless cache's settings, incremented with each modification. Each cache node records the version that
@@ -21,14 +21,14 @@ pub struct ServerlessSettings {
 
 /// One of `CacheUsageLimits`, as it was asked for. As at AWS, a bound of 0 is no bound.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UsageLimit {
+pub struct ServerlessUsageLimit {
     /// The usage limit's lower bound, `Minimum`.
     pub minimum: Option<u32>,
     /// The usage limit's upper bound, `Maximum`.
     pub maximum: Option<u32>,
 }
 
-impl UsageLimit {
+impl ServerlessUsageLimit {
     /// The usage limit's upper bound; none if it is absent or zero.
     #[must_use]
     pub fn ceiling(self) -> Option<u32> {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_base::ZoneName;
-use quorate_wire::parameters::ExtraParameters;
+use quorate_wire::request_parameters::UnmappedParameters;
 
 use crate::model::{CacheEngine, ServerlessSettings};
 
@@ -70,10 +70,10 @@ pub struct CacheSettings {
     pub notification_topic_arn: Option<String>,
     /// `LogDeliveryConfigurations`, one for each type of log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub log_delivery: Vec<LogDelivery>,
+    pub log_delivery: Vec<LogDeliveryConfig>,
     /// The cache's other stored request parameters, which have no field of their own here.
-    #[serde(default, skip_serializing_if = "ExtraParameters::is_empty")]
-    pub others: ExtraParameters,
+    #[serde(default, skip_serializing_if = "UnmappedParameters::is_empty")]
+    pub others: UnmappedParameters,
     /// Set for a serverless cache, which has no node type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub serverless: Option<ServerlessSettings>,
@@ -183,7 +183,7 @@ impl Durability {
 
 /// Where one type of log is to go.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogDelivery {
+pub struct LogDeliveryConfig {
     /// `slow-log` or `engine-log`.
     pub log_type: String,
     /// The log's destination.

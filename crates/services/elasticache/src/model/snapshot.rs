@@ -25,7 +25,7 @@ pub struct Snapshot {
     /// The name of the cache snapshot that this one was copied from, if it is a copy.
     pub copied_from: Option<String>,
     /// Whether the snapshot is manual or automated.
-    pub source: SnapshotSource,
+    pub source: SnapshotTrigger,
     /// `SnapshotStatus`.
     pub status: SnapshotStatus,
     /// When the snapshot was requested.
@@ -82,7 +82,7 @@ impl Snapshot {
 /// Whether a cache snapshot is manual or automated: the API's `SnapshotSource`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum SnapshotSource {
+pub enum SnapshotTrigger {
     /// Requested by a user.
     Manual,
     /// Taken in the daily window, and deleted after the retention period.

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Epoch, NodeId, UnixMillis, ZoneName};
 use quorate_control::EndpointAddress;
 
-use crate::model::{ParameterApplyState, Tag};
+use crate::model::{AppliedParameterStatus, Tag};
 
 /// A shard's number, from 1: `0001` at the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -119,7 +119,7 @@ pub struct ShardMember {
     /// When this cache node was requested.
     pub created_at: UnixMillis,
     /// The cache node's lifecycle state.
-    pub state: MemberState,
+    pub state: MemberLifecycleState,
     /// The address of the cache node's server. Its host chooses it at the first start, and keeps it.
     pub address: Option<SocketAddr>,
     /// The address of the member's own endpoint.
@@ -134,8 +134,8 @@ pub struct ShardMember {
     /// When the controller placed this cache node on its host, or the node's state last changed.
     pub since: UnixMillis,
     /// The status of applying the cache's parameter group to this node's server.
-    #[serde(default, skip_serializing_if = "ParameterApplyState::is_default")]
-    pub parameters: ParameterApplyState,
+    #[serde(default, skip_serializing_if = "AppliedParameterStatus::is_default")]
+    pub parameters: AppliedParameterStatus,
     /// This node's own tags as a cache cluster, once they differ from its replication group's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tags: Option<Vec<Tag>>,
@@ -144,7 +144,7 @@ pub struct ShardMember {
 /// A member's lifecycle state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum MemberState {
+pub enum MemberLifecycleState {
     /// The cache node is requested or assigned to a host, but its server has not run yet.
     Placed,
     /// The cache node's server has responded in its assigned role.
@@ -168,14 +168,14 @@ impl ShardMember {
             node: None,
             zone_asked,
             created_at: now,
-            state: MemberState::Placed,
+            state: MemberLifecycleState::Placed,
             address: None,
             endpoint,
             incarnation: 0,
             restarts: 0,
             started: 0,
             since: now,
-            parameters: ParameterApplyState::default(),
+            parameters: AppliedParameterStatus::default(),
             tags: None,
         }
     }

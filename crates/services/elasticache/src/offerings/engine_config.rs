@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{CacheEngine, EngineVersion};
-use crate::offerings::families::{engine_of_family, family_of, version_key};
+use crate::model::{CacheEngine, InstalledCacheVersion};
 use crate::offerings::node_types::NodeType;
+use crate::offerings::parameter_group_families::{engine_of_family, family_of, version_key};
 use crate::offerings::parameters::{ParameterDefinition, parameters_of};
 
 /// One line of a configuration file: `name` and `value` of `redis.conf`, or an option of `memcached` (`-m`, or `-o` with
@@ -23,7 +23,7 @@ pub struct ConfigDirective {
 /// replication are configured elsewhere.
 #[must_use]
 pub fn effective_parameters(
-    engine: &EngineVersion,
+    engine: &InstalledCacheVersion,
     node_type: &NodeType,
     cluster_mode: bool,
     settings: &BTreeMap<String, String>,
@@ -44,7 +44,12 @@ pub fn effective_parameters(
         Some(CacheEngine::Redis | CacheEngine::Valkey) => {
             let live: BTreeMap<&str, bool> = parameters
                 .iter()
-                .map(|p| (p.name, p.change == crate::offerings::ChangeType::Immediate))
+                .map(|p| {
+                    (
+                        p.name,
+                        p.change == crate::offerings::ParameterChangeType::Immediate,
+                    )
+                })
                 .collect();
             redis(&values, &live, node_type, cluster_mode)
         }
@@ -55,7 +60,7 @@ pub fn effective_parameters(
 /// The configuration directives of a serverless cache's server. They are sized for AWS's largest cache, because the agent sets the
 /// real memory limit at run time.
 #[must_use]
-pub fn serverless_parameters(engine: &EngineVersion) -> Vec<ConfigDirective> {
+pub fn serverless_parameters(engine: &InstalledCacheVersion) -> Vec<ConfigDirective> {
     let largest = NodeType {
         name: "serverless",
         maxmemory_bytes: 5_000 << 30,
@@ -69,7 +74,7 @@ pub fn serverless_parameters(engine: &EngineVersion) -> Vec<ConfigDirective> {
 /// The settings of a cache parameter group that are not passed to this engine version, each with the reason.
 #[must_use]
 pub fn parameters_without_effect(
-    engine: &EngineVersion,
+    engine: &InstalledCacheVersion,
     settings: &BTreeMap<String, String>,
 ) -> BTreeMap<String, String> {
     let family = family_of(engine.engine, &engine.version).unwrap_or_default();
@@ -251,7 +256,7 @@ mod tests {
         set: &[(&str, &str)],
     ) -> Vec<ConfigDirective> {
         let settings = set.iter().map(|(k, v)| ((*k).into(), (*v).into()));
-        let engine = EngineVersion {
+        let engine = InstalledCacheVersion {
             engine,
             version: version.into(),
         };

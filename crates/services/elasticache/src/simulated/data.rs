@@ -4,7 +4,7 @@ use quorate_base::Epoch;
 use quorate_engines::redis::RedisServerInfo;
 
 use crate::decide::fixture;
-use crate::model::{EngineState, MemberReport, ReplicationLink};
+use crate::model::{MemberReport, ReplicationLink, ReportedEngineState};
 
 pub(super) const MEMBERS: usize = 3;
 
@@ -90,7 +90,7 @@ impl SimulatedEngineData {
     /// The agent's report on this engine. `lost_ms`: for how long it has been without its primary.
     pub(super) fn report(
         &self,
-        engine: EngineState,
+        engine: ReportedEngineState,
         epoch: Epoch,
         is_whole: bool,
         lost_ms: Option<u64>,

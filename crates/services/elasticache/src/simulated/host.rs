@@ -16,7 +16,7 @@ pub(super) struct SimulatedHost {
 
 /// A fault that is injected into a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum InjectedFault {
+pub(super) enum SimulatedMemberFault {
     Unplugged,
     PowerLost,
     EngineKilled,
@@ -24,12 +24,12 @@ pub(super) enum InjectedFault {
     StoppedInOrder,
 }
 
-impl InjectedFault {
+impl SimulatedMemberFault {
     /// Whether this fault stops every process on the host.
     pub(super) fn ends_all(self) -> bool {
         matches!(
             self,
-            InjectedFault::PowerLost | InjectedFault::StoppedInOrder
+            SimulatedMemberFault::PowerLost | SimulatedMemberFault::StoppedInOrder
         )
     }
 }
@@ -51,21 +51,21 @@ impl SimulatedHost {
         self.has_power() && self.unplugged_until.is_none()
     }
 
-    pub(super) fn suffer(&mut self, now: u64, rng: &mut StdRng) -> InjectedFault {
+    pub(super) fn suffer(&mut self, now: u64, rng: &mut StdRng) -> SimulatedMemberFault {
         let until = now + rng.random_range(3..250);
         match rng.random_range(0..4) {
             0 => {
                 self.unplugged_until = Some(until);
-                InjectedFault::Unplugged
+                SimulatedMemberFault::Unplugged
             }
             1 => {
                 self.off_until = Some(until);
-                InjectedFault::PowerLost
+                SimulatedMemberFault::PowerLost
             }
-            2 => InjectedFault::EngineKilled,
+            2 => SimulatedMemberFault::EngineKilled,
             _ => {
                 self.off_until = Some(now + rng.random_range(3..30));
-                InjectedFault::StoppedInOrder
+                SimulatedMemberFault::StoppedInOrder
             }
         }
     }

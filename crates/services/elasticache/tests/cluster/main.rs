@@ -12,9 +12,10 @@ use std::process::{Command, ExitCode};
 use libtest_mimic::{Arguments, Trial};
 
 use quorate_base::Epoch;
-use quorate_elasticache::decide::slots::slots_of;
+use quorate_elasticache::decide::slot_assignment::slots_of;
 use quorate_elasticache::model::{
-    Cache, CacheOperation, CacheStatus, DesiredState, Event, MemberNumber, MemberState, ShardNumber,
+    Cache, CacheStatus, DesiredCacheState, Event, MemberLifecycleState, MemberNumber,
+    QueuedCacheOperation, ShardNumber,
 };
 
 use client::ClusterClient;
@@ -30,7 +31,7 @@ const FIRST: ShardNumber = ShardNumber(1);
 fn main() -> ExitCode {
     let mut args = std::env::args_os().skip(1);
     if args.next().is_some_and(|arg| arg == "guard") {
-        return quorate_engines::supervisor::main(args);
+        return quorate_engines::guard::main(args);
     }
     // The agents' log is printed with a failed test.
     tracing_subscriber::fmt()
@@ -158,7 +159,7 @@ async fn three_shards_form_and_elect() {
     members_restart_and_replicas_come_and_go(&region).await;
     region
         .change(|cache| {
-            cache.desired = DesiredState::Deleted {
+            cache.desired = DesiredCacheState::Deleted {
                 final_snapshot: None,
             }
         })
@@ -174,9 +175,9 @@ async fn members_restart_and_replicas_come_and_go(region: &ClusterTestRegion) {
             let primary = cache.topology.shards[&FIRST].primary.unwrap();
             let other = MemberNumber(3 - primary.0);
             cache.orders = vec![
-                CacheOperation::Reboot(FIRST, vec![other]),
-                CacheOperation::MakePrimary(FIRST, other),
-                CacheOperation::Reboot(FIRST, vec![primary]),
+                QueuedCacheOperation::Reboot(FIRST, vec![other]),
+                QueuedCacheOperation::MakePrimary(FIRST, other),
+                QueuedCacheOperation::Reboot(FIRST, vec![primary]),
             ];
             cache.status = CacheStatus::Rebooting;
         })
@@ -192,7 +193,7 @@ async fn members_restart_and_replicas_come_and_go(region: &ClusterTestRegion) {
             let member = shard.members[&victim].clone();
             let mut replaced = member.clone();
             replaced.incarnation += 1;
-            replaced.state = MemberState::Placed;
+            replaced.state = MemberLifecycleState::Placed;
             replaced.address = None;
             replaced.started = 0;
             shard.members.insert(victim, replaced);
@@ -221,7 +222,7 @@ async fn two_shards_are_taken_over_and_handed_over() {
     let before = region.shard(FIRST);
     region
         .change(|cache| {
-            cache.orders.push(CacheOperation::TestFailover(FIRST));
+            cache.orders.push(QueuedCacheOperation::TestFailover(FIRST));
             cache.status = CacheStatus::Modifying;
         })
         .await;
@@ -295,7 +296,7 @@ async fn a_replica_that_lacks_nothing_leads_where_no_sentinel_can_elect() {
     let mut group = record(1, 1, false);
     group.settings.cluster_mode = false;
     region.put(&group).await;
-    let follows = |report: &region::AgentReports| {
+    let follows = |report: &region::TestAgentReports| {
         let report = report.of(FIRST, MemberNumber(2));
         report.is_some_and(|r| r.is_whole && r.link.is_some_and(|link| link.up))
     };

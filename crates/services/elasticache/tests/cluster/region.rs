@@ -9,19 +9,19 @@ use std::time::{Duration, Instant};
 
 use quorate_base::{Epoch, NodeId, RegionName, UnixMillis};
 use quorate_control::{
-    Catalog, CatalogError, Controller, Lease, LeaseConfig, NodeRoster, NodeSession, NodeSessions,
-    NodeStatusReports, Txn,
+    Catalog, CatalogError, Controller, LeaseConfig, NodeLeaseHandle, NodeRoster, NodeSession,
+    NodeSessions, NodeStatusReports, Txn,
 };
-use quorate_elasticache::agent::{AgentConfig, AgentHost, InstalledEngines, run_agent};
+use quorate_elasticache::agent::{AgentConfig, InstalledEngines, SharedAgentContext, run_agent};
 use quorate_elasticache::controller::{CacheController, ControllerConfig};
-use quorate_elasticache::decide::slots::decide_slots;
+use quorate_elasticache::decide::slot_assignment::decide_slots;
 use quorate_elasticache::model::{
     Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
-    DesiredState, HostEngineList, MemberNumber, MemberReport, PendingChanges, Shard, ShardMember,
-    ShardNumber, SlotRange,
+    DesiredCacheState, HostEngineList, MemberNumber, MemberReport, PendingChanges, Shard,
+    ShardMember, ShardNumber, SlotRange,
 };
-use quorate_engines::{EngineAccount, find_redis};
-use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap};
+use quorate_engines::{EngineOsAccount, find_redis};
+use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -36,16 +36,16 @@ pub(crate) const PASSWORD: &str = "inner";
 pub(crate) struct ClusterTestRegion {
     folder: tempfile::TempDir,
     pub catalog: Catalog,
-    leases: Vec<(NodeId, Lease)>,
+    leases: Vec<(NodeId, NodeLeaseHandle)>,
     ca_pem: String,
     stop: CancellationToken,
     tasks: Vec<JoinHandle<()>>,
 }
 
 /// The reports that the test's agents make on their cache nodes.
-pub(crate) struct AgentReports(NodeStatusReports);
+pub(crate) struct TestAgentReports(NodeStatusReports);
 
-impl AgentReports {
+impl TestAgentReports {
     pub(crate) fn of(&self, shard: ShardNumber, member: MemberNumber) -> Option<MemberReport> {
         let key = MemberReport::key(RESOURCE, shard, member);
         serde_json::from_slice(self.0.get(&key)?).ok()
@@ -61,12 +61,12 @@ impl ClusterTestRegion {
         std::fs::set_permissions(folder.path(), open).unwrap();
         let region: RegionName = "us-east-1".parse().unwrap();
         let ca = CertificateAuthority::create(&region).unwrap();
-        let info = |at: usize| NodeInfo {
+        let info = |at: usize| NodeContactInfo {
             id: NODES[at].parse().unwrap(),
             address: SocketAddr::from(([127, 0, u8::try_from(at).unwrap() + 1, 1], 1)),
             voter: true,
         };
-        let map = RegionMap {
+        let map = InitialRegionLayout {
             region,
             nodes: (0..3).map(info).collect(),
         };
@@ -93,7 +93,7 @@ impl ClusterTestRegion {
         made
     }
 
-    fn run_node(&mut self, node: &NodeInfo, identity: &ProcessIdentity) {
+    fn run_node(&mut self, node: &NodeContactInfo, identity: &ProcessIdentity) {
         let config = AgentConfig {
             scrub_every: Duration::ZERO,
             node: node.id.clone(),
@@ -103,18 +103,18 @@ impl ClusterTestRegion {
             folder: self.folder.path().join(node.id.as_str()),
             sentinels: false,
         };
-        let lease = Lease::new(LeaseConfig {
+        let lease = NodeLeaseHandle::new(LeaseConfig {
             lease_ms: 3_000,
             margin_ms: 500,
         });
         let issuer = identity.engine_issuer().unwrap();
         self.ca_pem = issuer.client("test").unwrap().root_pem;
-        let host = AgentHost::new(
+        let host = SharedAgentContext::new(
             config,
             self.catalog.clone(),
             lease.clone(),
             issuer,
-            EngineAccount::resolve(None).unwrap(),
+            EngineOsAccount::resolve(None).unwrap(),
             InstalledEngines {
                 redis: find_redis(&[]).unwrap(),
                 memcached: Vec::new(),
@@ -200,13 +200,13 @@ impl ClusterTestRegion {
         record.chain(reports).chain(seen).collect()
     }
 
-    pub(crate) async fn until_seen(&self, what: &str, holds: impl Fn(&AgentReports) -> bool) {
+    pub(crate) async fn until_seen(&self, what: &str, holds: impl Fn(&TestAgentReports) -> bool) {
         self.until(what, |_| holds(&self.reports())).await;
     }
 
-    fn reports(&self) -> AgentReports {
+    fn reports(&self) -> TestAgentReports {
         let leases = self.leases.iter();
-        AgentReports(leases.flat_map(|(_, lease)| lease.observed()).collect())
+        TestAgentReports(leases.flat_map(|(_, lease)| lease.observed()).collect())
     }
 
     pub(crate) fn client(&self) -> ClusterClient {
@@ -244,7 +244,7 @@ impl ClusterTestRegion {
     }
 }
 
-impl AgentReports {
+impl TestAgentReports {
     fn readable(&self) -> Vec<String> {
         let reports = self.0.iter();
         reports
@@ -254,14 +254,18 @@ impl AgentReports {
 }
 
 /// Takes the controller's decisions, as the catalog's leader does.
-async fn control(catalog: Catalog, leases: Vec<(NodeId, Lease)>, stop: CancellationToken) {
+async fn control(
+    catalog: Catalog,
+    leases: Vec<(NodeId, NodeLeaseHandle)>,
+    stop: CancellationToken,
+) {
     let mut controller = CacheController::new(ControllerConfig {
         replace_after_ms: 60_000,
         endpoint_address: [127, 0, 0, 1].into(),
         delegated_region: None,
     });
     while !stop.is_cancelled() {
-        let session = |(node, lease): &(NodeId, Lease)| NodeSession {
+        let session = |(node, lease): &(NodeId, NodeLeaseHandle)| NodeSession {
             node: node.clone(),
             alive: true,
             ended_ms: None,
@@ -322,7 +326,7 @@ pub(crate) fn record(shards: u16, replicas: u16, tls: bool) -> Cache {
         settings: settings(version, shards, replicas, tls),
         pending: PendingChanges::default(),
         orders: Vec::new(),
-        desired: DesiredState::Running,
+        desired: DesiredCacheState::Running,
         status: CacheStatus::Creating,
         status_detail: None,
         topology: CacheTopology {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::Epoch;
-use quorate_elasticache::decide::slots::slots_of;
-use quorate_elasticache::model::{Cache, CacheOperation, CacheStatus, Shard, ShardNumber};
+use quorate_elasticache::decide::slot_assignment::slots_of;
+use quorate_elasticache::model::{Cache, CacheStatus, QueuedCacheOperation, Shard, ShardNumber};
 use tokio_util::sync::CancellationToken;
 
 use crate::client::ClusterClient;
@@ -36,7 +36,9 @@ pub(crate) async fn add_shard(region: &ClusterTestRegion, number: u16) {
 async fn ask_to_remove(region: &ClusterTestRegion, number: u16) {
     region
         .change(|cache| {
-            cache.orders = vec![CacheOperation::RemoveShards(vec![ShardNumber(number)])];
+            cache.orders = vec![QueuedCacheOperation::RemoveShards(vec![ShardNumber(
+                number,
+            )])];
             cache.settings.shards -= 1;
             cache.status = CacheStatus::Modifying;
         })

@@ -1,6 +1,6 @@
 //! The operations on experiments.
 
-use quorate_wire::frame::{ApiCallError, date, require};
+use quorate_wire::framework::{ApiCallError, date, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -9,7 +9,7 @@ use quorate_control::{StoredRecord, Txn};
 use crate::api::request::{FisRequest, require_same, with};
 use crate::api::templates;
 use crate::experiment::{
-    Experiment, ExperimentHeartbeat, ExperimentProgress, ExperimentStatus, ResolvedTarget,
+    ExecutionProgress, Experiment, ExperimentHeartbeat, ExperimentStatus, ResolvedTarget,
 };
 use crate::run::run;
 
@@ -70,7 +70,7 @@ async fn read_request(
     let pending = |name: &String| {
         (
             name.clone(),
-            ExperimentProgress::new(ExperimentStatus::Pending, "Initial state"),
+            ExecutionProgress::new(ExperimentStatus::Pending, "Initial state"),
         )
     };
     let now = UnixMillis::now();
@@ -81,9 +81,9 @@ async fn read_request(
         plan,
         tags,
         is_preview: mode == "skip-all",
-        progress: ExperimentProgress {
+        progress: ExecutionProgress {
             started_at: Some(now),
-            ..ExperimentProgress::new(ExperimentStatus::Initiating, "Experiment is initiating.")
+            ..ExecutionProgress::new(ExperimentStatus::Initiating, "Experiment is initiating.")
         },
         resolved: Default::default(),
         created_at: now,
@@ -168,11 +168,11 @@ fn information(experiment: &Experiment, resource: &ResolvedTarget) -> Value {
     with(json!({ "arn": resource.arn }), json!(figures))
 }
 
-fn state(progress: &ExperimentProgress) -> Value {
+fn state(progress: &ExecutionProgress) -> Value {
     json!({ "status": progress.status, "reason": progress.reason })
 }
 
-fn times(progress: &ExperimentProgress) -> Value {
+fn times(progress: &ExecutionProgress) -> Value {
     json!({
         "startTime": progress.started_at.map(date),
         "endTime": progress.ended_at.map(date),

@@ -22,29 +22,29 @@ quorate_wire::operations! {
     ListTargetResourceTypes: Read [maxResults nextToken] [];
 }
 
-use quorate_wire::frame::Member;
+use quorate_wire::framework::TrackedParameter;
 
 #[rustfmt::skip]
 pub struct Input {
-    pub(crate) actions: Member<serde_json::Value>,
-    pub(crate) client_token: Member<String>,
-    pub(crate) description: Member<String>,
-    pub(crate) experiment_id: Member<String>,
-    pub(crate) experiment_options: Member<serde_json::Value>,
-    pub(crate) experiment_report_configuration: Member<serde_json::Value>,
-    pub(crate) experiment_template_id: Member<String>,
-    pub(crate) id: Member<String>,
-    pub(crate) log_configuration: Member<serde_json::Value>,
-    pub(crate) max_results: Member<i64>,
-    pub(crate) next_token: Member<String>,
-    pub(crate) resource_arn: Member<String>,
-    pub(crate) resource_type: Member<String>,
-    pub(crate) role_arn: Member<String>,
-    pub(crate) stop_conditions: Member<Vec<serde_json::Value>>,
-    pub(crate) tag_keys: Member<Vec<String>>,
-    pub(crate) tags: Member<quorate_wire::frame::TagList>,
-    pub(crate) target_name: Member<String>,
-    pub(crate) targets: Member<serde_json::Value>,
+    pub(crate) actions: TrackedParameter<serde_json::Value>,
+    pub(crate) client_token: TrackedParameter<String>,
+    pub(crate) description: TrackedParameter<String>,
+    pub(crate) experiment_id: TrackedParameter<String>,
+    pub(crate) experiment_options: TrackedParameter<serde_json::Value>,
+    pub(crate) experiment_report_configuration: TrackedParameter<serde_json::Value>,
+    pub(crate) experiment_template_id: TrackedParameter<String>,
+    pub(crate) id: TrackedParameter<String>,
+    pub(crate) log_configuration: TrackedParameter<serde_json::Value>,
+    pub(crate) max_results: TrackedParameter<i64>,
+    pub(crate) next_token: TrackedParameter<String>,
+    pub(crate) resource_arn: TrackedParameter<String>,
+    pub(crate) resource_type: TrackedParameter<String>,
+    pub(crate) role_arn: TrackedParameter<String>,
+    pub(crate) stop_conditions: TrackedParameter<Vec<serde_json::Value>>,
+    pub(crate) tag_keys: TrackedParameter<Vec<String>>,
+    pub(crate) tags: TrackedParameter<quorate_wire::framework::TagList>,
+    pub(crate) target_name: TrackedParameter<String>,
+    pub(crate) targets: TrackedParameter<serde_json::Value>,
 }
 
 quorate_wire::input! {

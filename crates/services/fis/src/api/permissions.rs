@@ -3,17 +3,17 @@
 //! An experiment acts as an administrator, not as its role. So the permissions for its faults are checked when a template is written
 //! or started. The role must hold them, as at AWS, or else the caller.
 
-use quorate_wire::access::{
-    OwnerLookup, RequiredPermission, RoleDelegation, ServiceRole, pass_role,
+use quorate_wire::call_permissions::{
+    OwnerDataToFetch, RequiredPermission, ServiceRole, ServiceRoleExemption, pass_role,
 };
-use quorate_wire::frame::ApiCallError;
-use quorate_wire::model::Operations;
+use quorate_wire::framework::ApiCallError;
+use quorate_wire::model::OperationEnum;
 
 use crate::api::model::Op;
 use crate::api::request::FisRequest;
 use crate::experiment::Experiment;
 use crate::offerings::{ActionKind, offer};
-use crate::targets::{ServiceClient, reachable};
+use crate::targets::{ExperimentApiClient, reachable};
 use crate::template::TemplateTarget;
 use crate::template::{ExperimentDefinition, ExperimentTemplate};
 
@@ -90,7 +90,7 @@ pub(super) async fn needs(
                     .request_tags(&tags.added)
             }));
         }
-        let by_role = RoleDelegation::IfAllowed(ServiceRole {
+        let by_role = ServiceRoleExemption::IfAllowed(ServiceRole {
             role: plan.role_arn.clone(),
             service: "fis".into(),
             source: request.arn("experiment", "*"),
@@ -126,7 +126,7 @@ async fn faults(
                 });
                 needs.extend(arns.map(|arn| {
                     RequiredPermission::new("cloudwatch:DescribeAlarms", arn)
-                        .looked_up(OwnerLookup::Resource)
+                        .looked_up(OwnerDataToFetch::Resource)
                 }));
                 continue;
             }
@@ -158,7 +158,7 @@ async fn on_target(
     let mut arns = target.resource_arns.clone();
     if arns.is_empty() {
         arns = reachable(
-            &ServiceClient {
+            &ExperimentApiClient {
                 region,
                 account,
                 experiment: "authorization",
@@ -178,6 +178,6 @@ async fn on_target(
     }
     Ok(arns
         .into_iter()
-        .map(|arn| RequiredPermission::new(action, arn).looked_up(OwnerLookup::Resource))
+        .map(|arn| RequiredPermission::new(action, arn).looked_up(OwnerDataToFetch::Resource))
         .collect())
 }

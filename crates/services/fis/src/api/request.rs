@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_wire::frame::{ApiCallError, Member, Pager, TagChange, object};
+use quorate_wire::framework::{
+    ApiCallError, TagChange, TokenPageRequest, TrackedParameter, object,
+};
 use serde_json::{Value, json};
 
 use quorate_base::AccountId;
@@ -36,7 +38,7 @@ impl FisRequest<'_> {
         ];
         members
             .into_iter()
-            .find_map(Member::text)
+            .find_map(TrackedParameter::text)
             .unwrap_or_default()
     }
 
@@ -104,7 +106,7 @@ impl FisRequest<'_> {
             .max_results
             .within(1..=PAGE_ITEMS_MAX)?
             .unwrap_or(PAGE_ITEMS_MAX);
-        let (page, next) = Pager::new(size, &self.input.next_token)?.cut(items);
+        let (page, next) = TokenPageRequest::new(size, &self.input.next_token)?.cut(items);
         Ok(json!({ list: page, "nextToken": next }))
     }
 }

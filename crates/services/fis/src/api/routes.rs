@@ -1,10 +1,10 @@
 //! Decodes a call of the FIS REST API into its operation and request parameters.
 
-use quorate_wire::frame::{ApiCallError, ApiFormat};
-use quorate_wire::model::Operations;
+use quorate_wire::framework::{ApiCallError, ServiceProtocol};
+use quorate_wire::model::OperationEnum;
 use serde_json::{Map, Value, json};
 
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::service::AuthenticatedApiCall;
 
 use crate::api::model::Op;
 
@@ -30,7 +30,9 @@ const ROUTES: &[(&str, &str, Op)] = &[
     ("DELETE", "/tags/*", Op::UntagResource),
 ];
 
-pub(super) fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+pub(super) fn decode(
+    call: &AuthenticatedApiCall,
+) -> Result<(String, Map<String, Value>), ApiCallError> {
     let (path, query) = call.target.split_once('?').unwrap_or((&call.target, ""));
     let mut parts: Vec<&str> = path.split('/').collect();
     let name = parts.get_mut(2).map(|part| std::mem::replace(part, "*"));
@@ -50,7 +52,7 @@ pub(super) fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>)
     let mut members = if call.body.is_empty() {
         Map::new()
     } else {
-        ApiFormat::Rest.decode(call)?.1
+        ServiceProtocol::Rest.decode(call)?.1
     };
     let parameters =
         form_urlencoded::parse(query.as_bytes()).chain(form_urlencoded::parse(in_path.as_bytes()));

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use quorate_wire::access::RequiredPermission;
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+use quorate_wire::call_permissions::RequiredPermission;
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ServiceProtocol,
 };
 use serde_json::Map;
 use serde_json::Value;
 
 use quorate_control::retry;
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::service::AuthenticatedApiCall;
 
 use crate::api::model::{Input, Op};
 use crate::api::request::FisRequest;
@@ -36,7 +37,7 @@ impl FisService {
 
     fn read<'a>(
         &'a self,
-        parsed: &'a ParsedCall<'a, Self>,
+        parsed: &'a ParsedOperationCall<'a, Self>,
     ) -> Result<FisRequest<'a>, ApiCallError> {
         let call = parsed.call;
         Ok(FisRequest {
@@ -72,9 +73,9 @@ async fn dispatch(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
 
 quorate_wire::into_service!(FisService);
 
-impl FrameworkApi for FisService {
+impl FrameworkServiceSpec for FisService {
     const SIGNING_NAME: &'static str = "fis";
-    const FORMAT: ApiFormat = ApiFormat::Rest;
+    const FORMAT: ServiceProtocol = ServiceProtocol::Rest;
     const CODES: ErrorCodeTable = ErrorCodeTable {
         not_found: (StatusCode::NOT_FOUND, "ResourceNotFoundException"),
         quota: (
@@ -86,20 +87,20 @@ impl FrameworkApi for FisService {
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         super::routes::decode(call)
     }
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         permissions::needs(&self.read(parsed)?).await
     }
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         let request = self.read(parsed)?;
         retry(|| dispatch(&request))

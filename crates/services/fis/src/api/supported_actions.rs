@@ -1,6 +1,6 @@
 //! The operations that list the supported FIS actions and resource types.
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use serde_json::{Value, json};
 
 use crate::api::request::{FisRequest, with};

@@ -1,6 +1,6 @@
 //! The operations on the tags of templates and experiments.
 
-use quorate_wire::frame::{ApiCallError, TagMap};
+use quorate_wire::framework::{ApiCallError, TagMap};
 use serde_json::{Value, json};
 
 use quorate_control::{StoredRecord, Txn};

@@ -1,6 +1,6 @@
 //! The operations on experiment templates.
 
-use quorate_wire::frame::{ApiCallError, date};
+use quorate_wire::framework::{ApiCallError, date};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;

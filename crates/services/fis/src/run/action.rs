@@ -9,13 +9,13 @@ use tokio_util::sync::CancellationToken;
 use quorate_base::UnixMillis;
 
 use crate::alarms::alarm_state;
-use crate::experiment::{Experiment, ExperimentProgress, ExperimentStatus, ResolvedTarget};
-use crate::fault_injector::{FaultClaim, FaultError, ResourceObservation, TargetKind};
+use crate::experiment::{ExecutionProgress, Experiment, ExperimentStatus, ResolvedTarget};
+use crate::fault_injector::{FaultError, ResourceObservation, SharedFaultClaim, TargetKind};
 use crate::offerings::{self, ActionKind};
 use crate::run::runner::ExperimentRunner;
-use crate::targets::ServiceClient;
+use crate::targets::ExperimentApiClient;
 use crate::template::TemplateAction;
-use crate::verdict::{ObservedEffect, ResourceObservations};
+use crate::verdict::{AccumulatedObservations, ObservedEffect};
 
 /// The polling intervals while a failover is likely or in progress, and otherwise.
 const POLL_OFTEN: Duration = Duration::from_millis(100);
@@ -27,9 +27,9 @@ const RECOVERY_MAX: Duration = Duration::from_secs(600);
 const RECOVERY_WHEN_HALTED_MAX: Duration = Duration::from_secs(60);
 
 /// The execution of one action of an FIS experiment.
-pub(super) struct ActionRun<'a> {
+pub(super) struct ActionRunner<'a> {
     pub(super) runner: &'a ExperimentRunner<'a>,
-    pub(super) apis: &'a ServiceClient<'a>,
+    pub(super) apis: &'a ExperimentApiClient<'a>,
     pub(super) experiment: &'a Experiment,
     pub(super) name: &'a str,
     pub(super) halt: &'a CancellationToken,
@@ -53,11 +53,11 @@ impl ActionOutcome {
 }
 
 /// An FIS action's result for one resource: its observed effect, or why the fault could not be injected.
-type InjectionResult = Result<ObservedEffect, FaultError>;
+type ResourceFaultResult = Result<ObservedEffect, FaultError>;
 
-impl ActionRun<'_> {
+impl ActionRunner<'_> {
     /// Performs the FIS experiment's action and records its end. After an error, an injected fault may still be in force.
-    pub(super) async fn run(self) -> Result<ExperimentProgress, FaultError> {
+    pub(super) async fn run(self) -> Result<ExecutionProgress, FaultError> {
         let resources = self.experiment.resources_of(self.name);
         let has_resources = self.action().targets.is_empty() || !resources.is_empty();
         let outcome = match offerings::offer(&self.action().action_id) {
@@ -85,7 +85,7 @@ impl ActionRun<'_> {
         &self.experiment.plan.actions[self.name]
     }
 
-    async fn record(&self, outcome: &ActionOutcome) -> Result<ExperimentProgress, FaultError> {
+    async fn record(&self, outcome: &ActionOutcome) -> Result<ExecutionProgress, FaultError> {
         let change = |experiment: &mut Experiment| {
             if let Some(progress) = experiment.actions.get_mut(self.name) {
                 progress.go(outcome.status, &outcome.reason, UnixMillis::now());
@@ -157,7 +157,7 @@ impl ActionRun<'_> {
         &self,
         deed: ActionKind,
         resource: &ResolvedTarget,
-    ) -> Result<InjectionResult, FaultError> {
+    ) -> Result<ResourceFaultResult, FaultError> {
         let hold = self.experiment.hold(self.runner.id, self.name, resource);
         let world = &self.runner.region.world;
         let (before, note) = match self.begin(deed, resource, hold.as_ref()).await {
@@ -170,7 +170,7 @@ impl ActionRun<'_> {
                 return Ok(Err(why));
             }
         };
-        let mut watch = ResourceObservations::new(before);
+        let mut watch = AccumulatedObservations::new(before);
         let began = Instant::now();
         let mut is_there = true;
         if let Some(hold) = &hold {
@@ -198,7 +198,7 @@ impl ActionRun<'_> {
         &self,
         deed: ActionKind,
         resource: &ResolvedTarget,
-        hold: Option<&FaultClaim>,
+        hold: Option<&SharedFaultClaim>,
     ) -> Result<(ResourceObservation, String), FaultError> {
         let world = &self.runner.region.world;
         let id = resource.id.as_str();
@@ -223,7 +223,7 @@ impl ActionRun<'_> {
     async fn poll(
         &self,
         resource: &ResolvedTarget,
-        watch: &mut ResourceObservations,
+        watch: &mut AccumulatedObservations,
         began: Instant,
     ) -> bool {
         // Poll a global table only seldom: each poll queries every node in each of its regions.

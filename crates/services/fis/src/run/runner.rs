@@ -14,11 +14,11 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, retry};
 
 use crate::alarms::{AlarmState, alarm_state};
-use crate::experiment::{Experiment, ExperimentHeartbeat, ExperimentProgress, ExperimentStatus};
+use crate::experiment::{ExecutionProgress, Experiment, ExperimentHeartbeat, ExperimentStatus};
 use crate::fault_injector::FaultError;
 use crate::region::FisRegion;
-use crate::run::action::ActionRun;
-use crate::targets::{ServiceClient, resolve};
+use crate::run::action::ActionRunner;
+use crate::targets::{ExperimentApiClient, resolve};
 use crate::verdict::{ObservedEffect, verdict};
 
 const BEAT_EVERY: Duration = Duration::from_secs(1);
@@ -54,7 +54,7 @@ pub(super) struct ExperimentRunner<'a> {
 impl ExperimentRunner<'_> {
     async fn run(&self) -> Result<(), FaultError> {
         let experiment = self.change(|_| {}).await?;
-        let apis = ServiceClient {
+        let apis = ExperimentApiClient {
             region: self.region,
             account: &experiment.account,
             experiment: self.id,
@@ -87,7 +87,7 @@ impl ExperimentRunner<'_> {
     /// ones.
     async fn perform(
         &self,
-        apis: &ServiceClient<'_>,
+        apis: &ExperimentApiClient<'_>,
         experiment: &Experiment,
     ) -> Result<(ExperimentStatus, String), FaultError> {
         let halt = CancellationToken::new();
@@ -102,7 +102,7 @@ impl ExperimentRunner<'_> {
             for (name, action) in &experiment.plan.actions {
                 let is_due = action.start_after.iter().all(|a| ended.contains(a));
                 if outcome.is_none() && is_due && begun.insert(name) {
-                    let performance = ActionRun {
+                    let performance = ActionRunner {
                         runner: self,
                         apis,
                         experiment,
@@ -243,7 +243,7 @@ impl ExperimentRunner<'_> {
 
 /// The failure message of an FIS action. The reason is omitted if a resource did not withstand the fault, because the experiment's
 /// verdict lists those.
-fn failure(name: &str, progress: &ExperimentProgress) -> String {
+fn failure(name: &str, progress: &ExecutionProgress) -> String {
     if progress.findings.values().any(|found| !found.has_passed) {
         return format!("The action {name} failed.");
     }
@@ -251,7 +251,7 @@ fn failure(name: &str, progress: &ExperimentProgress) -> String {
 }
 
 fn verdict_on(experiment: &Experiment) -> String {
-    let mut actions: Vec<&ExperimentProgress> = experiment.actions.values().collect();
+    let mut actions: Vec<&ExecutionProgress> = experiment.actions.values().collect();
     if actions
         .iter()
         .any(|a| a.status == ExperimentStatus::Running)

@@ -1,14 +1,16 @@
 //! The resources of one kind, as their service describes them.
 
-use quorate_wire::frame::TagMap;
+use quorate_wire::framework::TagMap;
 use serde_json::{Value, json};
 
 use quorate_base::RegionName;
 
-use quorate_wire::client::{CACHES, QueryApiId, RDS, ServiceErrorResponse, at, text, texts};
+use quorate_wire::client::{
+    CACHES, QueryServiceVersion, RDS, ServiceErrorResponse, at, text, texts,
+};
 
 use crate::fault_injector::TargetKind;
-use crate::targets::apis::ServiceClient;
+use crate::targets::api_client::ExperimentApiClient;
 
 /// A resource that an FIS experiment's target may select.
 #[derive(Debug, Clone, Default)]
@@ -24,7 +26,7 @@ pub(super) struct TargetCandidate {
     pub(super) described: Value,
 }
 
-impl ServiceClient<'_> {
+impl ExperimentApiClient<'_> {
     pub(super) async fn candidates(
         &self,
         kind: TargetKind,
@@ -40,7 +42,7 @@ impl ServiceClient<'_> {
     /// Calls the action `Describe{item}s` of a Query API, and returns the items from all pages of its response.
     async fn describe(
         &self,
-        api: QueryApiId,
+        api: QueryServiceVersion,
         item: &str,
     ) -> Result<Vec<Value>, ServiceErrorResponse> {
         let action = format!("Describe{item}s");

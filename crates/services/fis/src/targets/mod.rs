@@ -1,8 +1,8 @@
 //! Resolves an FIS template's targets to resources, through the same APIs that users call.
 
-mod apis;
+mod api_client;
 mod inventory;
 mod select;
 
-pub(crate) use apis::ServiceClient;
+pub(crate) use api_client::ExperimentApiClient;
 pub(crate) use select::{reachable, resolve};

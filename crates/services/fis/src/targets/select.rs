@@ -12,7 +12,7 @@ use quorate_wire::client::texts;
 use crate::experiment::ResolvedTarget;
 use crate::fault_injector::{FaultError, TargetKind};
 use crate::offerings::{self, ResourceType, listed};
-use crate::targets::apis::ServiceClient;
+use crate::targets::api_client::ExperimentApiClient;
 use crate::targets::inventory::TargetCandidate;
 use crate::template::{ExperimentDefinition, SelectionMode, TemplateTarget};
 
@@ -23,7 +23,7 @@ const NAMED_MAX: usize = 5;
 
 /// Resolves each FIS target that an action of the experiment uses to its resources.
 pub(crate) async fn resolve(
-    apis: &ServiceClient<'_>,
+    apis: &ExperimentApiClient<'_>,
     plan: &ExperimentDefinition,
 ) -> Result<BTreeMap<String, Vec<ResolvedTarget>>, FaultError> {
     let mut resolved = BTreeMap::new();
@@ -58,7 +58,7 @@ pub(crate) async fn resolve(
 
 /// The ARNs of all resources that match an FIS target's tags and filters at present, ignoring its zones and selection mode.
 pub(crate) async fn reachable(
-    apis: &ServiceClient<'_>,
+    apis: &ExperimentApiClient<'_>,
     target: &TemplateTarget,
 ) -> Result<Vec<String>, ServiceErrorResponse> {
     let Some(known) = offerings::resource_type(&target.resource_type) else {

@@ -1,7 +1,7 @@
 //! Experiment templates: their record, and what makes one valid.
 
-mod check;
 mod record;
+mod validation;
 
 pub(crate) use record::{
     ExperimentDefinition, ExperimentTemplate, SelectionMode, TemplateAction, TemplateTarget,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_wire::frame::TagMap;
+use quorate_wire::framework::TagMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

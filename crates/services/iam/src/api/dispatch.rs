@@ -1,9 +1,9 @@
 //! Maps IAM's API actions to their handlers.
 
-use crate::account::AccountSnapshot;
+use crate::account_snapshot::AccountSnapshot;
 use crate::api::model::Op;
 use crate::api::request::{IamRequest, Reply};
-use crate::api::{entities, keys, policies, simulate};
+use crate::api::{access_keys, entities, policies, simulate};
 
 type ActionHandler = fn(&IamRequest<'_>, &mut AccountSnapshot) -> Reply;
 
@@ -44,18 +44,18 @@ pub(super) fn handler(action: Op) -> ActionHandler {
         Op::ListPolicyVersions => policies::list_versions,
         Op::DeletePolicyVersion => policies::delete_version,
         Op::SetDefaultPolicyVersion => policies::set_default_version,
-        Op::CreateAccessKey => keys::create,
-        Op::ListAccessKeys => keys::list,
-        Op::UpdateAccessKey => keys::update,
-        Op::DeleteAccessKey => keys::delete,
+        Op::CreateAccessKey => access_keys::create,
+        Op::ListAccessKeys => access_keys::list,
+        Op::UpdateAccessKey => access_keys::update,
+        Op::DeleteAccessKey => access_keys::delete,
         Op::ListMFADevices | Op::ListVirtualMFADevices | Op::ListSSHPublicKeys => {
-            keys::list_other_credentials
+            access_keys::list_other_credentials
         }
         Op::ListSigningCertificates | Op::ListServiceSpecificCredentials => {
-            keys::list_other_credentials
+            access_keys::list_other_credentials
         }
-        Op::ListInstanceProfilesForRole => keys::list_other_credentials,
-        Op::GetLoginProfile | Op::DeleteLoginProfile => keys::no_login_profile,
+        Op::ListInstanceProfilesForRole => access_keys::list_other_credentials,
+        Op::GetLoginProfile | Op::DeleteLoginProfile => access_keys::no_login_profile,
         Op::SimulateCustomPolicy | Op::SimulatePrincipalPolicy => simulate::simulate,
     }
 }

@@ -4,7 +4,7 @@ use quorate_base::UnixMillis;
 use quorate_policy::PolicyDocumentKind as PolicyKind;
 use quorate_wire::xml::XmlElement;
 
-use crate::account::AccountSnapshot;
+use crate::account_snapshot::AccountSnapshot;
 use crate::api::model::Op;
 use crate::api::policies::{MANAGED_SIZE_MAX, TRUST_SIZE_MAX};
 use crate::api::request::{IamRequest, Reply, encoded};

@@ -1,8 +1,8 @@
 //! The APIs of IAM and STS. IAM's handlers change a copy of the account, and do no I/O.
 
+mod access_keys;
 mod dispatch;
 mod entities;
-mod keys;
 mod model;
 mod policies;
 mod request;

@@ -3,7 +3,7 @@
 use quorate_policy::PolicyDocumentKind as PolicyKind;
 use quorate_wire::xml::XmlElement;
 
-use crate::account::{AccountSnapshot, check_name};
+use crate::account_snapshot::{AccountSnapshot, check_name};
 use crate::api::request::{IamRequest, Reply, encoded, size_of_policy};
 use crate::api::request::{read_policy, truncation};
 use crate::error::{IamError, Result, within};

@@ -3,18 +3,18 @@
 
 use std::sync::Arc;
 
-use quorate_wire::frame::{Member, Pager, TagList, TagMap};
-use quorate_wire::model::Operations;
+use quorate_wire::framework::{TagList, TagMap, TokenPageRequest, TrackedParameter};
+use quorate_wire::model::OperationEnum;
 use quorate_wire::tags::check_tag;
 
 use quorate_policy::{Policy, PolicyDocumentKind as PolicyKind, Principal};
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::service::AuthenticatedApiCall;
 use quorate_wire::sigv4::session_token;
 use quorate_wire::xml::XmlElement;
 
-use crate::account::AccountSnapshot;
+use crate::account_snapshot::AccountSnapshot;
 use crate::api::model::{Input, Op};
-use crate::directory::{AccessKey, IamDirectory};
+use crate::directory::{IamDirectory, ResolvedAccessKey};
 use crate::error::{IamError, Result, require, within};
 use crate::model::{EntityKind, IamEntity};
 
@@ -23,14 +23,18 @@ pub(super) type Reply = Result<Vec<XmlElement>>;
 pub(super) struct IamRequest<'a> {
     pub(super) action: Op,
     pub(super) input: &'a Input,
-    pub(super) caller: Arc<AccessKey>,
+    pub(super) caller: Arc<ResolvedAccessKey>,
     /// The kind of IAM entity (user, group, role or policy) whose ARN the action is authorized against.
     pub(super) kind: EntityKind,
 }
 
 impl<'a> IamRequest<'a> {
-    pub(super) fn new(action: Op, input: &'a Input, caller: Arc<AccessKey>) -> IamRequest<'a> {
-        let has = |member: &Member<String>| action.signature().has(member.name);
+    pub(super) fn new(
+        action: Op,
+        input: &'a Input,
+        caller: Arc<ResolvedAccessKey>,
+    ) -> IamRequest<'a> {
+        let has = |member: &TrackedParameter<String>| action.signature().has(member.name);
         let kind = match action {
             Op::ListGroups => EntityKind::Group,
             Op::ListRoles => EntityKind::Role,
@@ -118,8 +122,8 @@ impl<'a> IamRequest<'a> {
             .collect())
     }
 
-    pub(super) fn pager(&self, usual_size: u64) -> Result<Pager> {
-        Ok(Pager::new(
+    pub(super) fn pager(&self, usual_size: u64) -> Result<TokenPageRequest> {
+        Ok(TokenPageRequest::new(
             self.input
                 .max_items
                 .within(1..=1_000)?
@@ -148,19 +152,22 @@ pub(super) fn truncation(marker: Option<String>) -> impl Iterator<Item = XmlElem
 pub(super) fn caller_of(
     directory: &IamDirectory,
     is_for_tests: bool,
-    call: &VerifiedCall,
-) -> Result<Arc<AccessKey>> {
+    call: &AuthenticatedApiCall,
+) -> Result<Arc<ResolvedAccessKey>> {
     match directory.find(
         &call.access_key,
         session_token(&call.target, &call.headers).as_deref(),
     ) {
-        Err(_) if is_for_tests => Ok(AccessKey::unchecked(&call.access_key, &call.account)),
+        Err(_) if is_for_tests => Ok(ResolvedAccessKey::unchecked(
+            &call.access_key,
+            &call.account,
+        )),
         found => found,
     }
 }
 
 /// Parses IAM tags. Unlike in other services, their keys are case-insensitive.
-pub(super) fn read_tags(member: &Member<TagList>) -> Result<TagMap> {
+pub(super) fn read_tags(member: &TrackedParameter<TagList>) -> Result<TagMap> {
     let mut tags = TagMap::new();
     for (key, value) in member.get().into_iter().flat_map(|list| &list.0) {
         check_tag(key, value)?;
@@ -179,7 +186,7 @@ pub(super) fn read_tags(member: &Member<TagList>) -> Result<TagMap> {
 
 /// Reads a policy document, and checks that it can be evaluated.
 pub(super) fn read_policy(
-    member: &Member<String>,
+    member: &TrackedParameter<String>,
     kind: PolicyKind,
     size_max: usize,
 ) -> Result<String> {

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use quorate_wire::access::{PolicyKind, RequiredPermission, condition_keys};
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+use quorate_wire::call_permissions::{PolicyKind, RequiredPermission, condition_keys};
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ServiceProtocol,
 };
-use quorate_wire::model::Operations;
-use quorate_wire::service::LocalOrUpstream;
+use quorate_wire::model::OperationEnum;
+use quorate_wire::service::CallHandlingSide;
 
-use crate::account::AccountSnapshot;
+use crate::account_snapshot::AccountSnapshot;
 use crate::api::dispatch::handler;
 use crate::api::entities::renamed;
 use crate::api::model::{Input, Op};
@@ -33,7 +34,7 @@ pub struct IamService {
 }
 
 impl IamService {
-    fn read<'a>(&self, parsed: &'a ParsedCall<'a, Self>) -> Result<IamRequest<'a>> {
+    fn read<'a>(&self, parsed: &'a ParsedOperationCall<'a, Self>) -> Result<IamRequest<'a>> {
         Ok(IamRequest::new(
             parsed.operation,
             &parsed.input,
@@ -132,26 +133,26 @@ fn with_documents(need: RequiredPermission, request: &IamRequest<'_>) -> Require
 
 quorate_wire::into_service!(IamService);
 
-impl FrameworkApi for IamService {
+impl FrameworkServiceSpec for IamService {
     const SIGNING_NAME: &'static str = "iam";
-    const FORMAT: ApiFormat = ApiFormat::Query(NAMESPACE);
+    const FORMAT: ServiceProtocol = ServiceProtocol::Query(NAMESPACE);
     const CODES: ErrorCodeTable = CODES;
     type Op = Op;
     type Input = Input;
 
     /// Decides whether a call is served here or forwarded. Calls on local entities, such as those of `quorate keys`, stay here.
-    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
         let entity = || self.read(parsed)?.own_entity(&*self.directory.account()?);
         if self.is_preferred || entity().is_ok() {
-            LocalOrUpstream::Here
+            CallHandlingSide::Here
         } else {
-            LocalOrUpstream::There
+            CallHandlingSide::There
         }
     }
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let request = self.read(parsed)?;
         Ok(self
@@ -162,7 +163,7 @@ impl FrameworkApi for IamService {
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         let request = self.read(parsed)?;
         // Refuse IAM calls with a `GetSessionToken` key, as AWS does without MFA. Otherwise a temporary key could create a

@@ -7,10 +7,10 @@ use quorate_policy::{
     CallerPermissions, GlobalConditionContext, NamedPolicy, Policy,
     PolicyDocumentKind as PolicyKind, Principal, RequiredPermission,
 };
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 use quorate_wire::xml::XmlElement;
 
-use crate::account::AccountSnapshot;
+use crate::account_snapshot::AccountSnapshot;
 use crate::api::model::{Input, Op};
 use crate::api::request::{IamRequest, Reply};
 use crate::error::{IamError, Result, require};

@@ -2,27 +2,28 @@
 
 use std::sync::Arc;
 
-use quorate_wire::access::condition_keys;
+use quorate_wire::call_permissions::condition_keys;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ServiceProtocol,
 };
-use quorate_wire::model::Operations;
+use quorate_wire::model::OperationEnum;
 
-use quorate_wire::access::{Policy, PolicyKind, RequiredPermission};
-use quorate_wire::service::LocalOrUpstream;
+use quorate_wire::call_permissions::{Policy, PolicyKind, RequiredPermission};
+use quorate_wire::service::CallHandlingSide;
 use quorate_wire::xml::XmlElement;
 
 use super::sts_model::{Input, Op};
-use crate::AccessKey;
-use crate::account::{AccountSnapshot, check_name};
+use crate::ResolvedAccessKey;
+use crate::account_snapshot::{AccountSnapshot, check_name};
 use crate::api::request::Reply;
 use crate::api::request::{caller_of, read_policy, read_tags};
 use crate::directory::IamDirectory;
 use crate::error::CODES;
 use crate::error::{IamError, Result, require};
 use crate::model::{EntityKind, IamEntity, generate_key};
-use crate::session::{StsSession, TOKEN_BYTES_MAX};
+use crate::session_token::{SessionTokenClaims, TOKEN_BYTES_MAX};
 
 const NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
 const HOUR_S: u64 = 3_600;
@@ -38,13 +39,13 @@ pub struct StsService {
 struct StsRequest<'a> {
     action: Op,
     input: &'a Input,
-    caller: Arc<AccessKey>,
+    caller: Arc<ResolvedAccessKey>,
 }
 
 impl StsService {
     fn with_request<T>(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
         work: impl FnOnce(&StsRequest<'_>, &AccountSnapshot) -> Result<T>,
     ) -> Result<T> {
         let caller = caller_of(&self.directory, self.is_for_tests, parsed.call)?;
@@ -83,7 +84,7 @@ impl StsService {
             "Quorate has no MFA devices.",
         )?;
         let seconds = duration(request, 12 * HOUR_S, 36 * HOUR_S)?;
-        let session = StsSession::begin(
+        let session = SessionTokenClaims::begin(
             &caller.id,
             if caller.permissions.is_root() {
                 seconds.min(HOUR_S)
@@ -113,7 +114,7 @@ fn duration(request: &StsRequest<'_>, usual: u64, max: u64) -> Result<u64> {
     Ok(seconds)
 }
 
-fn credentials(session: &StsSession, secret: &str) -> Result<XmlElement> {
+fn credentials(session: &SessionTokenClaims, secret: &str) -> Result<XmlElement> {
     let token = Some(session.token(secret))
         .filter(|token| token.len() <= TOKEN_BYTES_MAX)
         .ok_or(IamError::PackedTooLarge)?;
@@ -135,7 +136,7 @@ fn role<'a>(request: &StsRequest<'_>, account: &'a AccountSnapshot) -> Result<&'
     })
 }
 
-fn session_of(request: &StsRequest<'_>, role: &IamEntity) -> Result<StsSession> {
+fn session_of(request: &StsRequest<'_>, role: &IamEntity) -> Result<SessionTokenClaims> {
     let input = request.input;
     let before = request
         .caller
@@ -154,7 +155,7 @@ fn session_of(request: &StsRequest<'_>, role: &IamEntity) -> Result<StsSession> 
         input.serial_number.non_empty().is_none(),
         "Quorate has no MFA devices.",
     )?;
-    let mut session = StsSession {
+    let mut session = SessionTokenClaims {
         name: Some(name.to_owned()),
         policy: input
             .policy
@@ -175,7 +176,7 @@ fn session_of(request: &StsRequest<'_>, role: &IamEntity) -> Result<StsSession> 
             .map(|key| key.to_ascii_lowercase())
             .collect(),
         source: input.source_identity.non_empty().map(str::to_owned),
-        ..StsSession::begin(
+        ..SessionTokenClaims::begin(
             &role.name,
             duration(
                 request,
@@ -275,9 +276,9 @@ fn needs(request: &StsRequest<'_>, account: &AccountSnapshot) -> Result<Vec<Requ
 
 quorate_wire::into_service!(StsService);
 
-impl FrameworkApi for StsService {
+impl FrameworkServiceSpec for StsService {
     const SIGNING_NAME: &'static str = "sts";
-    const FORMAT: ApiFormat = ApiFormat::Query(NAMESPACE);
+    const FORMAT: ServiceProtocol = ServiceProtocol::Query(NAMESPACE);
     const CODES: ErrorCodeTable = ErrorCodeTable {
         not_offered: bad("InvalidAction"),
         ..CODES
@@ -285,27 +286,27 @@ impl FrameworkApi for StsService {
     type Op = Op;
     type Input = Input;
 
-    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
         let is_foreign = self.with_request(parsed, |request, account| {
             Ok(request.action == Op::AssumeRole && role(request, account).is_err())
         });
         if matches!(is_foreign, Ok(true)) {
-            LocalOrUpstream::There
+            CallHandlingSide::There
         } else {
-            LocalOrUpstream::Here
+            CallHandlingSide::Here
         }
     }
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         Ok(self.with_request(parsed, needs)?)
     }
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         Ok(OperationOutput::Xml(
             self.with_request(parsed, |request, account| self.dispatch(request, account))?,

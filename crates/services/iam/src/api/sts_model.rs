@@ -7,20 +7,20 @@ quorate_wire::operations! {
     GetCallerIdentity: Read [] [];
 }
 
-use quorate_wire::frame::Member;
+use quorate_wire::framework::TrackedParameter;
 
 #[rustfmt::skip]
 pub struct Input {
-    pub(crate) duration_seconds: Member<i64>,
-    pub(crate) external_id: Member<String>,
-    pub(crate) policy: Member<String>,
-    pub(crate) policy_arns: Member<Vec<serde_json::Value>>,
-    pub(crate) role_arn: Member<String>,
-    pub(crate) role_session_name: Member<String>,
-    pub(crate) serial_number: Member<String>,
-    pub(crate) source_identity: Member<String>,
-    pub(crate) tags: Member<quorate_wire::frame::TagList>,
-    pub(crate) transitive_tag_keys: Member<Vec<String>>,
+    pub(crate) duration_seconds: TrackedParameter<i64>,
+    pub(crate) external_id: TrackedParameter<String>,
+    pub(crate) policy: TrackedParameter<String>,
+    pub(crate) policy_arns: TrackedParameter<Vec<serde_json::Value>>,
+    pub(crate) role_arn: TrackedParameter<String>,
+    pub(crate) role_session_name: TrackedParameter<String>,
+    pub(crate) serial_number: TrackedParameter<String>,
+    pub(crate) source_identity: TrackedParameter<String>,
+    pub(crate) tags: TrackedParameter<quorate_wire::framework::TagList>,
+    pub(crate) transitive_tag_keys: TrackedParameter<Vec<String>>,
 }
 
 quorate_wire::input! {

@@ -7,21 +7,23 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::header::USER_AGENT;
 use http::{HeaderMap, Response, StatusCode};
-use quorate_wire::access::{AllowRequirement, PASS_ROLE, ResourceOwnerLookup, unavailable};
+use quorate_wire::call_permissions::{
+    ExplicitAllowRequirement, PASS_ROLE, ResourceOwnerLookup, unavailable,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use quorate_base::{BoxedFuture, RegionName, UnixMillis};
-use quorate_cloudtrail::{AuditEvent, AuditEventClass, AuditTrail};
+use quorate_cloudtrail::{AllRegionsAuditTrail, AuditEventBuilder, AuditEventClass};
 use quorate_control::Catalog;
 use quorate_policy::{CallerPermissions, GlobalConditionContext, RequiredPermission};
-use quorate_wire::access::{ApiOperation, AuditCategory};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::protocol::Protocol;
-use quorate_wire::service::{AwsService, VerifiedCall};
+use quorate_wire::call_permissions::{AuditCategory, AuditedOperation};
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::protocol::AwsWireProtocol;
+use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
-use crate::authorization::policy_warning::PolicyWarning;
-use crate::directory::{AccessKey, IamDirectory};
+use crate::authorization::condition_key_warning::MissingConditionKeyWarning;
+use crate::directory::{IamDirectory, ResolvedAccessKey};
 
 /// The size limit of the resources and condition keys of one call. Matching takes the product of this and the policies' size.
 const EVALUATED_BYTES_MAX: usize = 512 << 10;
@@ -32,7 +34,7 @@ const LOOKUP_ROUNDS_MAX: usize = 2;
 /// How IAM policies are enforced: the `policies` setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum PolicyEnforcement {
+pub enum PolicyEnforcementMode {
     /// A call that the policies do not allow is refused.
     Enforce,
     /// Policies are enforced, and the calls that a service makes on its caller's behalf need an Allow too, as at AWS.
@@ -47,7 +49,7 @@ pub enum PolicyEnforcement {
 #[derive(Clone)]
 pub struct AuthenticatedCaller {
     /// The access key that signed the call.
-    pub key: Arc<AccessKey>,
+    pub key: Arc<ResolvedAccessKey>,
     /// The client's address.
     pub source: Option<IpAddr>,
     /// Whether the call came over TLS.
@@ -77,8 +79,8 @@ pub struct Authorizer {
     /// The directory of access keys.
     pub directory: Arc<IamDirectory>,
     /// The audit trail.
-    pub trail: Arc<AuditTrail>,
-    enforcement: PolicyEnforcement,
+    pub trail: Arc<AllRegionsAuditTrail>,
+    enforcement: PolicyEnforcementMode,
     records_data: bool,
     first_region: RegionName,
     owners: Option<Arc<dyn ResourceOwnerLookup>>,
@@ -86,14 +88,14 @@ pub struct Authorizer {
 
 /// The parts of a call that are needed to authorize and record it.
 pub(super) struct CallToAuthorize<'a> {
-    pub(super) key: &'a AccessKey,
+    pub(super) key: &'a ResolvedAccessKey,
     pub(super) service: &'a str,
-    pub(super) operation: ApiOperation,
+    pub(super) operation: AuditedOperation,
     pub(super) circumstances: GlobalConditionContext<'a>,
-    pub(super) needs: Result<Vec<RequiredPermission>, FrontDoorError>,
+    pub(super) needs: Result<Vec<RequiredPermission>, ApiListenerError>,
     pub(super) request_id: &'a str,
     /// The API call, if its parameters may be written to the audit trail.
-    pub(super) call: Option<&'a VerifiedCall>,
+    pub(super) call: Option<&'a AuthenticatedApiCall>,
 }
 
 impl Authorizer {
@@ -102,7 +104,7 @@ impl Authorizer {
     #[must_use]
     pub fn start(
         regions: Vec<(RegionName, Catalog)>,
-        enforcement: PolicyEnforcement,
+        enforcement: PolicyEnforcementMode,
         records_data: bool,
         owners: Option<Arc<dyn ResourceOwnerLookup>>,
     ) -> Arc<Authorizer> {
@@ -113,7 +115,7 @@ impl Authorizer {
         Arc::new(Authorizer {
             directory,
             first_region: regions[0].0.clone(),
-            trail: Arc::new(AuditTrail::start(regions)),
+            trail: Arc::new(AllRegionsAuditTrail::start(regions)),
             enforcement,
             records_data,
             owners,
@@ -137,15 +139,15 @@ impl Authorizer {
     fn enforces(&self) -> bool {
         matches!(
             self.enforcement,
-            PolicyEnforcement::Enforce | PolicyEnforcement::Strict
+            PolicyEnforcementMode::Enforce | PolicyEnforcementMode::Strict
         )
     }
 
     fn evaluates(&self, permissions: &CallerPermissions) -> bool {
-        self.enforcement != PolicyEnforcement::Off && !permissions.is_root()
+        self.enforcement != PolicyEnforcementMode::Off && !permissions.is_root()
     }
 
-    fn records(&self, operation: &ApiOperation) -> bool {
+    fn records(&self, operation: &AuditedOperation) -> bool {
         matches!(
             operation.effect,
             AuditCategory::Change | AuditCategory::SensitiveRead
@@ -157,25 +159,26 @@ impl Authorizer {
         &'a self,
         caller: &'a AuthenticatedCaller,
         service: &'a dyn AwsService,
-        call: VerifiedCall,
+        call: AuthenticatedApiCall,
     ) -> BoxedFuture<'a, Response<Bytes>> {
         let operation = service
             .operation(&call)
-            .unwrap_or_else(|| ApiOperation::new("Unknown", AuditCategory::DataRead));
+            .unwrap_or_else(|| AuditedOperation::new("Unknown", AuditCategory::DataRead));
         let permissions = &caller.key.permissions;
         if !self.evaluates(permissions) && !self.records(&operation) {
             return service.call(call);
         }
         Box::pin(async move {
             let needs = service.needs(&call, permissions.depth()).await;
-            let warning = PolicyWarning::among(needs.as_deref().unwrap_or_default(), &operation);
+            let warning =
+                MissingConditionKeyWarning::among(needs.as_deref().unwrap_or_default(), &operation);
             let needs = match needs {
                 Ok(needs)
                     if self.evaluates(permissions)
                         && needs.iter().any(|need| {
                             need.lookup.is_some()
                                 || need.delegation.is_some()
-                                || need.demand != AllowRequirement::Allow
+                                || need.demand != ExplicitAllowRequirement::Allow
                                 || need.action == PASS_ROLE
                         }) =>
                 {
@@ -223,7 +226,7 @@ impl Authorizer {
         &self,
         region: &RegionName,
         needs: Vec<RequiredPermission>,
-    ) -> Result<Vec<RequiredPermission>, FrontDoorError> {
+    ) -> Result<Vec<RequiredPermission>, ApiListenerError> {
         let mut waiting = VecDeque::from_iter(needs.into_iter().map(|need| (need, 0)));
         let mut complete = Vec::new();
         while let Some((mut need, round)) = waiting.pop_front() {
@@ -247,9 +250,14 @@ impl Authorizer {
             if need.action == PASS_ROLE {
                 need = self.directory.with_role_tags(need).map_err(unavailable)?;
             }
-            match (need.demand, self.enforcement == PolicyEnforcement::Strict) {
-                (AllowRequirement::AllowIfStrict, true) => need.demand = AllowRequirement::Allow,
-                (AllowRequirement::NoDenyIfStrict, false) => continue,
+            match (
+                need.demand,
+                self.enforcement == PolicyEnforcementMode::Strict,
+            ) {
+                (ExplicitAllowRequirement::AllowIfStrict, true) => {
+                    need.demand = ExplicitAllowRequirement::Allow
+                }
+                (ExplicitAllowRequirement::NoDenyIfStrict, false) => continue,
                 _ => {}
             }
             if !self.directory.is_delegated(&need, region.as_str()) {
@@ -267,9 +275,9 @@ impl Authorizer {
     pub async fn permit(
         &self,
         caller: &AuthenticatedCaller,
-        operation: ApiOperation,
+        operation: AuditedOperation,
         detail: &str,
-    ) -> Result<(), FrontDoorError> {
+    ) -> Result<(), ApiListenerError> {
         let headers = HeaderMap::new();
         let decided = self.decide(&CallToAuthorize {
             key: &caller.key,
@@ -295,7 +303,7 @@ impl Authorizer {
     pub(super) fn decide(
         &self,
         case: &CallToAuthorize<'_>,
-    ) -> Result<Option<AuditEvent>, FrontDoorError> {
+    ) -> Result<Option<AuditEventBuilder>, ApiListenerError> {
         let verdict = if self.evaluates(&case.key.permissions) {
             case.verdict()
         } else {
@@ -323,10 +331,10 @@ impl Authorizer {
 }
 
 impl CallToAuthorize<'_> {
-    fn verdict(&self) -> Result<(), FrontDoorError> {
+    fn verdict(&self) -> Result<(), ApiListenerError> {
         let needs = self.needs.as_ref().map_err(Clone::clone)?;
         let permissions = &self.key.permissions;
-        let denied = |message| FrontDoorError {
+        let denied = |message| ApiListenerError {
             status: StatusCode::FORBIDDEN,
             code: "AccessDenied",
             message,
@@ -371,8 +379,8 @@ impl CallToAuthorize<'_> {
         self.needs.iter().flatten().map(described).collect()
     }
 
-    fn event(&self) -> AuditEvent {
-        let event = AuditEvent::new(
+    fn event(&self) -> AuditEventBuilder {
+        let event = AuditEventBuilder::new(
             self.service,
             &self.operation,
             &self.circumstances,
@@ -390,12 +398,12 @@ impl CallToAuthorize<'_> {
 /// status 400.
 pub(super) fn in_protocol(
     service: &str,
-    call: &VerifiedCall,
-    mut error: FrontDoorError,
-) -> FrontDoorError {
+    call: &AuthenticatedApiCall,
+    mut error: ApiListenerError,
+) -> ApiListenerError {
     if error.code == "AccessDenied"
         && service != "monitoring"
-        && Protocol::of(service, &call.target, &call.headers) == Protocol::Json
+        && AwsWireProtocol::of(service, &call.target, &call.headers) == AwsWireProtocol::Json
     {
         error.code = "AccessDeniedException";
         if call.headers.contains_key("x-amz-target") {
@@ -405,11 +413,16 @@ pub(super) fn in_protocol(
     error
 }
 
-fn refuse(service: &dyn AwsService, call: &VerifiedCall, error: FrontDoorError) -> Response<Bytes> {
+fn refuse(
+    service: &dyn AwsService,
+    call: &AuthenticatedApiCall,
+    error: ApiListenerError,
+) -> Response<Bytes> {
     let name = service.signing_name();
     let error = in_protocol(name, call, error);
     if service.has_several_protocols() {
-        return Protocol::of(name, &call.target, &call.headers).error(&call.request_id, &error);
+        return AwsWireProtocol::of(name, &call.target, &call.headers)
+            .error(&call.request_id, &error);
     }
     service.refuse(&call.request_id, &error)
 }

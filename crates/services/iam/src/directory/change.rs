@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, Txn, retry};
 
-use crate::account::AccountSnapshot;
+use crate::account_snapshot::AccountSnapshot;
 use crate::directory::IamDirectory;
 use crate::error::{Result, within};
 use crate::model::{ChangeLockRecord, EntityRecord};

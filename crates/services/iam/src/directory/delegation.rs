@@ -4,21 +4,21 @@ use std::sync::Arc;
 
 use quorate_base::UnixMillis;
 use quorate_policy::{
-    CallerPermissions, GlobalConditionContext, Policy, Principal, RequiredPermission,
-    RoleDelegation, ServiceRole, condition_keys,
+    CallerPermissions, GlobalConditionContext, Policy, Principal, RequiredPermission, ServiceRole,
+    ServiceRoleExemption, condition_keys,
 };
 use quorate_wire::client::{at, text, texts};
 use serde_json::{Value, json};
 
-use super::{AccessKey, IamDirectory};
+use super::{IamDirectory, ResolvedAccessKey};
 use crate::error::{IamError, Result};
 use crate::model::EntityKind;
-use crate::session::StsSession;
+use crate::session_token::SessionTokenClaims;
 
-impl AccessKey {
+impl ResolvedAccessKey {
     /// A copy of this access key whose calls count as made via a service such as `cloudformation` (`aws:CalledVia`).
     #[must_use]
-    pub fn via(&self, service: &str) -> Arc<AccessKey> {
+    pub fn via(&self, service: &str) -> Arc<ResolvedAccessKey> {
         let mut permissions = self.permissions.clone();
         for key in ["aws:CalledVia", "aws:CalledViaFirst", "aws:CalledViaLast"] {
             permissions
@@ -28,7 +28,7 @@ impl AccessKey {
         permissions
             .keys
             .push(("aws:ViaAWSService".into(), "true".into()));
-        Arc::new(AccessKey {
+        Arc::new(ResolvedAccessKey {
             id: self.id.clone(),
             secret: self.secret.clone(),
             account: self.account.clone(),
@@ -59,9 +59,9 @@ impl IamDirectory {
                 "Role {role_arn} is invalid or cannot be assumed by {service}."
             )));
         }
-        let session = StsSession {
+        let session = SessionTokenClaims {
             name: Some(service.to_owned()),
-            ..StsSession::begin(&role.name, 900)
+            ..SessionTokenClaims::begin(&role.name, 900)
         };
         Ok(Some((
             session.key.clone(),
@@ -85,12 +85,13 @@ impl IamDirectory {
         let Some(delegation) = need.delegation.as_deref() else {
             return false;
         };
-        let (RoleDelegation::IfAllowed(assumed) | RoleDelegation::Always(assumed)) = delegation;
+        let (ServiceRoleExemption::IfAllowed(assumed) | ServiceRoleExemption::Always(assumed)) =
+            delegation;
         // Whatever keeps the role from being assumed leaves the permission with the caller.
         let Ok(Some((id, token))) = self.service_session(assumed) else {
             return false;
         };
-        matches!(delegation, RoleDelegation::Always(_))
+        matches!(delegation, ServiceRoleExemption::Always(_))
             || self
                 .find(&id, Some(&token))
                 .is_ok_and(|key| key.permissions.evaluate(need, &of_service(region)).is_ok())

@@ -5,19 +5,19 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_base::{AccountId, Revision, UnixMillis};
-use quorate_control::{Catalog, CatalogError, CatalogTableCache};
+use quorate_control::{Catalog, CatalogError, DecodedTableCache};
 use quorate_policy::CallerPermissions;
 use quorate_wire::sigv4::SecretAccessKey;
 
-use crate::account::AccountSnapshot;
+use crate::account_snapshot::AccountSnapshot;
 use crate::error::{IamError, Result};
-use crate::model::{AccessKeyRecord, EntityKind, EntityRecord, IamEntity};
-use crate::session::StsSession;
+use crate::model::{AdminAccessKeyRecord, EntityKind, EntityRecord, IamEntity};
+use crate::session_token::SessionTokenClaims;
 
 const CACHED_MAX: usize = 1_024;
 
 /// An access key with its secret and permissions.
-pub struct AccessKey {
+pub struct ResolvedAccessKey {
     /// The access key id.
     pub id: String,
     /// The secret that requests are signed with.
@@ -28,14 +28,14 @@ pub struct AccessKey {
     /// changes.
     pub deactivations: u64,
     pub(crate) permissions: CallerPermissions,
-    pub(crate) session: Option<StsSession>,
+    pub(crate) session: Option<SessionTokenClaims>,
 }
 
-impl AccessKey {
+impl ResolvedAccessKey {
     /// An administrator's key that nobody has stored, for test mode.
     #[must_use]
-    pub fn unchecked(id: &str, account: &AccountId) -> Arc<AccessKey> {
-        Arc::new(AccessKey {
+    pub fn unchecked(id: &str, account: &AccountId) -> Arc<ResolvedAccessKey> {
+        Arc::new(ResolvedAccessKey {
             id: id.to_owned(),
             secret: SecretAccessKey::new(""),
             deactivations: 0,
@@ -56,8 +56,8 @@ pub struct IamDirectory {
 #[derive(Default)]
 struct RegionEntityCache {
     revision: Revision,
-    entries: CatalogTableCache<EntityRecord>,
-    administrators: CatalogTableCache<AccessKeyRecord>,
+    entries: DecodedTableCache<EntityRecord>,
+    administrators: DecodedTableCache<AdminAccessKeyRecord>,
 }
 
 #[derive(Default)]
@@ -67,7 +67,7 @@ pub(super) struct DirectoryState {
     pub(super) newest: BTreeMap<String, EntityRecord>,
     pub(super) account: Arc<AccountSnapshot>,
     /// The cache of resolved keys, by session token or else by access key id.
-    cached: HashMap<String, Arc<AccessKey>>,
+    cached: HashMap<String, Arc<ResolvedAccessKey>>,
 }
 
 impl IamDirectory {
@@ -118,7 +118,7 @@ impl IamDirectory {
     ///
     /// # Errors
     /// The key is unknown, inactive or expired.
-    pub fn find(&self, id: &str, token: Option<&str>) -> Result<Arc<AccessKey>> {
+    pub fn find(&self, id: &str, token: Option<&str>) -> Result<Arc<ResolvedAccessKey>> {
         let mut state = self.state()?;
         if state
             .regions
@@ -160,7 +160,7 @@ impl IamDirectory {
     }
 
     /// The secret that signs an STS session's token; none if the role or key that issued it is unknown.
-    pub(crate) fn signing_secret(&self, session: &StsSession) -> Result<Option<String>> {
+    pub(crate) fn signing_secret(&self, session: &SessionTokenClaims) -> Result<Option<String>> {
         Ok(self.state()?.signing_secret(session).map(str::to_owned))
     }
 }
@@ -187,7 +187,7 @@ impl DirectoryState {
         });
     }
 
-    fn administrator(&self, id: &str) -> Option<&AccessKeyRecord> {
+    fn administrator(&self, id: &str) -> Option<&AdminAccessKeyRecord> {
         self.regions
             .iter()
             .find_map(|region| Some(&region.administrators.get(id)?.record))
@@ -204,7 +204,7 @@ impl DirectoryState {
             .map_or(0, |user| user.keys[key].deactivations)
     }
 
-    fn lasting(&self, id: &str) -> Option<AccessKey> {
+    fn lasting(&self, id: &str) -> Option<ResolvedAccessKey> {
         let (secret, permissions) = match self.administrator(id) {
             Some(record) => (
                 &record.secret,
@@ -214,7 +214,7 @@ impl DirectoryState {
                 .user(id)
                 .map(|user| (&user.keys[id].secret, self.account.permissions_of(user)))?,
         };
-        Some(AccessKey {
+        Some(ResolvedAccessKey {
             id: id.to_owned(),
             secret: SecretAccessKey::new(secret.clone()),
             deactivations: self.deactivations(id),
@@ -224,29 +224,29 @@ impl DirectoryState {
         })
     }
 
-    fn issuer(&self, session: &StsSession) -> Option<&IamEntity> {
+    fn issuer(&self, session: &SessionTokenClaims) -> Option<&IamEntity> {
         match session.name {
             Some(_) => self.account.get(EntityKind::Role, &session.issuer).ok(),
             None => self.user(&session.issuer),
         }
     }
 
-    fn signing_secret(&self, session: &StsSession) -> Option<&str> {
+    fn signing_secret(&self, session: &SessionTokenClaims) -> Option<&str> {
         match self.issuer(session) {
             Some(entity) => Some(&entity.session_secret),
             None => Some(&self.administrator(&session.issuer)?.secret),
         }
     }
 
-    fn temporary(&self, id: &str, token: &str) -> Option<AccessKey> {
-        let (session, secret) = StsSession::open(token, |session| {
+    fn temporary(&self, id: &str, token: &str) -> Option<ResolvedAccessKey> {
+        let (session, secret) = SessionTokenClaims::open(token, |session| {
             self.signing_secret(session).filter(|_| session.key == id)
         })?;
         let permissions = match self.issuer(&session) {
             Some(entity) => session.permissions(&self.account, entity),
             None => CallerPermissions::root(self.administrator(&session.issuer)?.account.as_str()),
         };
-        Some(AccessKey {
+        Some(ResolvedAccessKey {
             id: id.to_owned(),
             secret: SecretAccessKey::new(secret),
             deactivations: self.deactivations(&session.issuer),

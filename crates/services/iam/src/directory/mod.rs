@@ -6,4 +6,4 @@ mod key_lookup;
 #[cfg(test)]
 mod tests;
 
-pub use key_lookup::{AccessKey, IamDirectory};
+pub use key_lookup::{IamDirectory, ResolvedAccessKey};

@@ -3,13 +3,13 @@
 use quorate_base::AccountId;
 use quorate_control::Catalog;
 
-use crate::session::StsSession;
-use crate::{AccessKeyRecord, IamDirectory, IamError, KeyPermissions, UserKey};
+use crate::session_token::SessionTokenClaims;
+use crate::{AdminAccessKeyRecord, IamDirectory, IamError, LimitedAccessKey, LimitedKeyScope};
 
-async fn reader(directory: &IamDirectory) -> UserKey {
-    let limits = KeyPermissions {
+async fn reader(directory: &IamDirectory) -> LimitedAccessKey {
+    let limits = LimitedKeyScope {
         is_read_only: true,
-        ..KeyPermissions::default()
+        ..LimitedKeyScope::default()
     };
     directory
         .change(|account| account.add_limited_key(&AccountId::default(), None, &limits))
@@ -21,8 +21,8 @@ async fn reader(directory: &IamDirectory) -> UserKey {
 async fn a_session_ends_at_its_time_and_cannot_be_forged() {
     let directory = IamDirectory::new(vec![Catalog::in_memory()]);
     let key = reader(&directory).await;
-    let live = StsSession::begin(&key.id, 900);
-    let over = StsSession::begin(&key.id, 0);
+    let live = SessionTokenClaims::begin(&key.id, 900);
+    let over = SessionTokenClaims::begin(&key.id, 0);
     let secret = directory.signing_secret(&live).unwrap().unwrap();
     let refusal = |id: &str, token: &str| directory.find(id, Some(token)).err();
     assert_eq!(refusal(&live.key, &live.token(&secret)), None);
@@ -66,5 +66,11 @@ async fn a_region_that_missed_a_deletion_does_not_bring_the_key_back() {
 async fn a_limited_key_is_not_where_an_older_release_looks() {
     let catalog = Catalog::in_memory();
     reader(&IamDirectory::new(vec![catalog.clone()])).await;
-    assert!(catalog.list::<AccessKeyRecord>().await.unwrap().is_empty());
+    assert!(
+        catalog
+            .list::<AdminAccessKeyRecord>()
+            .await
+            .unwrap()
+            .is_empty()
+    );
 }

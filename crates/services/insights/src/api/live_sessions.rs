@@ -1,13 +1,14 @@
 //! The console's operations on a DB instance's sessions. AWS has none, so they have a SigV4 signing name of their own.
 
-use quorate_wire::access::RequiredPermission;
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, Member, OperationOutput, ParsedCall,
+use quorate_wire::call_permissions::RequiredPermission;
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ServiceProtocol, TrackedParameter,
 };
 use serde_json::json;
 
 use super::InsightsService;
-use crate::query::DIMENSIONS;
+use crate::load_grouping::DIMENSIONS;
 
 const SECONDS_DEFAULT: u64 = 60;
 
@@ -17,10 +18,10 @@ quorate_wire::operations! {
 }
 
 pub struct Input {
-    identifier: Member<String>,
-    node: Member<String>,
-    seconds: Member<i64>,
-    session: Member<i64>,
+    identifier: TrackedParameter<String>,
+    node: TrackedParameter<String>,
+    seconds: TrackedParameter<i64>,
+    session: TrackedParameter<i64>,
 }
 
 quorate_wire::input! {
@@ -31,20 +32,20 @@ quorate_wire::input! {
 }
 
 /// Lists and ends the sessions of DB instances.
-pub struct SessionsService(pub InsightsService);
+pub struct LiveSessionsService(pub InsightsService);
 
-quorate_wire::into_service!(SessionsService);
+quorate_wire::into_service!(LiveSessionsService);
 
-impl FrameworkApi for SessionsService {
+impl FrameworkServiceSpec for LiveSessionsService {
     const SIGNING_NAME: &'static str = "pi-sessions";
-    const FORMAT: ApiFormat = ApiFormat::Json;
+    const FORMAT: ServiceProtocol = ServiceProtocol::Json;
     const CODES: ErrorCodeTable = InsightsService::CODES;
     type Op = Op;
     type Input = Input;
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let call = parsed.call;
         let id = parsed.input.identifier.required_text()?;
@@ -63,13 +64,13 @@ impl FrameworkApi for SessionsService {
         );
         Ok(vec![
             RequiredPermission::new("rds:RebootDBInstance", arn)
-                .looked_up(quorate_wire::access::OwnerLookup::Resource),
+                .looked_up(quorate_wire::call_permissions::OwnerDataToFetch::Resource),
         ])
     }
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         let input = &parsed.input;
         let region = self.0.region(parsed.call)?;

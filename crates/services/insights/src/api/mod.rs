@@ -2,9 +2,9 @@
 
 mod live_sessions;
 mod model;
-mod reads;
+mod operations;
 mod request;
 mod service;
 
-pub use live_sessions::SessionsService;
+pub use live_sessions::LiveSessionsService;
 pub use service::InsightsService;

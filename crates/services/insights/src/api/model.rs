@@ -11,26 +11,26 @@ quorate_wire::operations! {
     ListAvailableResourceMetrics: Read [Identifier MaxResults MetricTypes NextToken ServiceType] [];
 }
 
-use quorate_wire::frame::Member;
+use quorate_wire::framework::TrackedParameter;
 
 #[rustfmt::skip]
 pub struct Input {
-    pub(crate) end_time: Member<f64>,
-    pub(crate) filter: Member<std::collections::BTreeMap<String, String>>,
-    pub(crate) group: Member<String>,
-    pub(crate) group_by: Member<serde_json::Value>,
-    pub(crate) group_identifier: Member<String>,
-    pub(crate) identifier: Member<String>,
-    pub(crate) metric: Member<String>,
-    pub(crate) metric_queries: Member<Vec<serde_json::Value>>,
-    pub(crate) metric_types: Member<Vec<String>>,
-    pub(crate) metrics: Member<Vec<String>>,
-    pub(crate) partition_by: Member<serde_json::Value>,
-    pub(crate) period_alignment: Member<String>,
-    pub(crate) period_in_seconds: Member<i64>,
-    pub(crate) requested_dimensions: Member<Vec<String>>,
-    pub(crate) service_type: Member<String>,
-    pub(crate) start_time: Member<f64>,
+    pub(crate) end_time: TrackedParameter<f64>,
+    pub(crate) filter: TrackedParameter<std::collections::BTreeMap<String, String>>,
+    pub(crate) group: TrackedParameter<String>,
+    pub(crate) group_by: TrackedParameter<serde_json::Value>,
+    pub(crate) group_identifier: TrackedParameter<String>,
+    pub(crate) identifier: TrackedParameter<String>,
+    pub(crate) metric: TrackedParameter<String>,
+    pub(crate) metric_queries: TrackedParameter<Vec<serde_json::Value>>,
+    pub(crate) metric_types: TrackedParameter<Vec<String>>,
+    pub(crate) metrics: TrackedParameter<Vec<String>>,
+    pub(crate) partition_by: TrackedParameter<serde_json::Value>,
+    pub(crate) period_alignment: TrackedParameter<String>,
+    pub(crate) period_in_seconds: TrackedParameter<i64>,
+    pub(crate) requested_dimensions: TrackedParameter<Vec<String>>,
+    pub(crate) service_type: TrackedParameter<String>,
+    pub(crate) start_time: TrackedParameter<f64>,
 }
 
 quorate_wire::input! {

@@ -1,27 +1,31 @@
 //! The `pi` API's protocol and permissions.
 
-use quorate_wire::access::{RequiredPermission, condition_keys};
+use quorate_wire::call_permissions::{RequiredPermission, condition_keys};
 use quorate_wire::cbor;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ServiceProtocol,
 };
-use quorate_wire::model::Operations;
-use quorate_wire::protocol::Protocol;
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::model::OperationEnum;
+use quorate_wire::protocol::AwsWireProtocol;
+use quorate_wire::service::AuthenticatedApiCall;
 use serde_json::{Map, Value, json};
 
 use super::model::{Input, Op};
-use super::reads;
-use crate::query::LoadDimension;
-use crate::region::InsightsRegion;
+use super::operations;
+use crate::load_grouping::LoadDimension;
+use crate::region_history::InsightsRegion;
 
 /// Performance Insights, in all regions that this gateway serves.
 #[derive(Clone)]
 pub struct InsightsService(pub Vec<InsightsRegion>);
 
 impl InsightsService {
-    pub(super) fn region(&self, call: &VerifiedCall) -> Result<&InsightsRegion, ApiCallError> {
+    pub(super) fn region(
+        &self,
+        call: &AuthenticatedApiCall,
+    ) -> Result<&InsightsRegion, ApiCallError> {
         self.0
             .iter()
             .find(|it| it.name == call.region)
@@ -34,7 +38,7 @@ impl InsightsService {
     /// `pi:GetDimensionKeyDetails`.
     pub(super) async fn needs_for(
         &self,
-        call: &VerifiedCall,
+        call: &AuthenticatedApiCall,
         action: &str,
         id: &str,
         dimensions: &[&LoadDimension],
@@ -70,9 +74,9 @@ impl InsightsService {
 
 quorate_wire::into_service!(InsightsService);
 
-impl FrameworkApi for InsightsService {
+impl FrameworkServiceSpec for InsightsService {
     const SIGNING_NAME: &'static str = "pi";
-    const FORMAT: ApiFormat = ApiFormat::Any("http://pi.amazonaws.com/doc/2018-02-27/");
+    const FORMAT: ServiceProtocol = ServiceProtocol::Any("http://pi.amazonaws.com/doc/2018-02-27/");
     // As at AWS, an unknown DB instance gets the same error code as one that the caller may not access.
     const CODES: ErrorCodeTable = ErrorCodeTable {
         not_found: bad("NotAuthorizedException"),
@@ -81,9 +85,11 @@ impl FrameworkApi for InsightsService {
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
-        if Protocol::of(Self::SIGNING_NAME, &call.target, &call.headers) != Protocol::Cbor {
-            return ApiFormat::Json.decode(call);
+    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+        if AwsWireProtocol::of(Self::SIGNING_NAME, &call.target, &call.headers)
+            != AwsWireProtocol::Cbor
+        {
+            return ServiceProtocol::Json.decode(call);
         }
         Ok((
             call.target
@@ -97,7 +103,7 @@ impl FrameworkApi for InsightsService {
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.needs_for(
             parsed.call,
@@ -110,7 +116,7 @@ impl FrameworkApi for InsightsService {
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         let input = &parsed.input;
         input.service_type.only("RDS")?;
@@ -118,11 +124,11 @@ impl FrameworkApi for InsightsService {
         let instance = region.instance(input.identifier.required_text()?).await?;
         let resource = &instance.resource_id;
         Ok(OperationOutput::Json(match parsed.operation {
-            Op::GetResourceMetrics => reads::metrics(region, &instance, input).await?,
-            Op::DescribeDimensionKeys => reads::keys(region, resource, input).await?,
-            Op::GetDimensionKeyDetails => reads::details(region, resource, input).await?,
-            Op::ListAvailableResourceDimensions => reads::available_dimensions(input),
-            Op::ListAvailableResourceMetrics => reads::available_metrics(input),
+            Op::GetResourceMetrics => operations::metrics(region, &instance, input).await?,
+            Op::DescribeDimensionKeys => operations::keys(region, resource, input).await?,
+            Op::GetDimensionKeyDetails => operations::details(region, resource, input).await?,
+            Op::ListAvailableResourceDimensions => operations::available_dimensions(input),
+            Op::ListAvailableResourceMetrics => operations::available_metrics(input),
             Op::GetResourceMetadata => {
                 json!({ "Identifier": resource, "Features": { "SQL_DIGEST_STATISTICS": { "Status": "UNSUPPORTED" } } })
             }

@@ -1,6 +1,6 @@
 //! Aliases of keys.
 
-use quorate_wire::frame::{ApiCallError, Reply, date};
+use quorate_wire::framework::{ApiCallError, OperationResult, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
@@ -8,7 +8,7 @@ use quorate_control::{StoredRecord, Txn};
 
 use super::errors::quota;
 use super::request::{KmsRequest, MANAGED};
-use crate::names::Alias;
+use crate::key_identifiers::Alias;
 
 const ALIASES_OF_KEY_MAX: usize = 50;
 const NAME_BYTES_MAX: usize = 256;
@@ -51,7 +51,7 @@ impl KmsRequest<'_> {
         Ok((key.id.clone(), Txn::new().require(&key)))
     }
 
-    pub(super) async fn create_alias(&self) -> Reply {
+    pub(super) async fn create_alias(&self) -> OperationResult {
         let name = self.alias_name()?;
         let now = UnixMillis::now();
         if self.view().revision_of::<Alias>(name).is_some() {
@@ -71,7 +71,7 @@ impl KmsRequest<'_> {
         Ok(json!({}))
     }
 
-    pub(super) async fn update_alias(&self) -> Reply {
+    pub(super) async fn update_alias(&self) -> OperationResult {
         let (stored, (target, txn)) = (self.alias()?, self.alias_target()?);
         let alias = Alias {
             target,
@@ -82,14 +82,14 @@ impl KmsRequest<'_> {
         Ok(json!({}))
     }
 
-    pub(super) async fn delete_alias(&self) -> Reply {
+    pub(super) async fn delete_alias(&self) -> OperationResult {
         self.catalog
             .commit(Txn::new().remove(&self.alias()?))
             .await?;
         Ok(json!({}))
     }
 
-    pub(super) fn list_aliases(&self) -> Reply {
+    pub(super) fn list_aliases(&self) -> OperationResult {
         let key = self
             .input
             .key_id

@@ -2,13 +2,13 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use quorate_wire::frame::{ApiCallError, Member, Reply, require};
+use quorate_wire::framework::{ApiCallError, OperationResult, TrackedParameter, require};
 use serde_json::json;
 
 use super::errors::invalid_ciphertext;
 use super::request::KmsRequest;
 use crate::api::model::Input;
-use crate::ciphertext::{Ciphertext, EncryptionContext};
+use crate::ciphertext::{EncryptionContext, ParsedCiphertextBlob};
 use crate::key::SYMMETRIC;
 
 const PLAINTEXT_BYTES_MAX: usize = 4_096;
@@ -23,9 +23,9 @@ fn random_bytes(count: u64) -> Vec<u8> {
 /// The request parameters that say how to encrypt or decrypt. `ReEncrypt` has two such sets.
 #[derive(Clone, Copy)]
 pub(super) struct EncryptionParameters<'a> {
-    pub(super) key: &'a Member<String>,
-    context: &'a Member<EncryptionContext>,
-    algorithm: &'a Member<String>,
+    pub(super) key: &'a TrackedParameter<String>,
+    context: &'a TrackedParameter<EncryptionContext>,
+    algorithm: &'a TrackedParameter<String>,
 }
 
 impl Input {
@@ -74,7 +74,7 @@ impl EncryptionParameters<'_> {
     }
 }
 
-fn decoded(member: &Member<String>, max: usize) -> Result<Vec<u8>, ApiCallError> {
+fn decoded(member: &TrackedParameter<String>, max: usize) -> Result<Vec<u8>, ApiCallError> {
     let bytes = BASE64_STANDARD.decode(member.required()?).ok();
     bytes
         .filter(|bytes| (1..=max).contains(&bytes.len()))
@@ -96,16 +96,20 @@ impl KmsRequest<'_> {
     /// The id of the KMS key that encrypted the request's `CiphertextBlob`.
     pub(super) fn ciphertexts_key(&self) -> Result<String, ApiCallError> {
         let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;
-        Ok(Ciphertext::parse(&blob)
+        Ok(ParsedCiphertextBlob::parse(&blob)
             .ok_or_else(invalid_ciphertext)?
             .key_id
             .to_owned())
     }
 
-    fn ciphertext_of(&self, cipher: EncryptionParameters<'_>, plaintext: Vec<u8>) -> Reply {
+    fn ciphertext_of(
+        &self,
+        cipher: EncryptionParameters<'_>,
+        plaintext: Vec<u8>,
+    ) -> OperationResult {
         cipher.require_symmetric()?;
         let key = self.enabled_key(cipher.key.required()?)?;
-        let blob = Ciphertext::encrypt(
+        let blob = ParsedCiphertextBlob::encrypt(
             &key.id,
             &key.record.materials,
             &cipher.context()?,
@@ -119,7 +123,7 @@ impl KmsRequest<'_> {
     fn open(&self, cipher: EncryptionParameters<'_>) -> Result<(String, Vec<u8>), ApiCallError> {
         cipher.require_symmetric()?;
         let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;
-        let ciphertext = Ciphertext::parse(&blob).ok_or_else(invalid_ciphertext)?;
+        let ciphertext = ParsedCiphertextBlob::parse(&blob).ok_or_else(invalid_ciphertext)?;
         if let Some(named) = cipher.key.text()
             && self.any_key(named)?.id != ciphertext.key_id
         {
@@ -133,7 +137,7 @@ impl KmsRequest<'_> {
         Ok((key.arn, plaintext.ok_or_else(invalid_ciphertext)?))
     }
 
-    pub(super) fn encrypt(&self) -> Reply {
+    pub(super) fn encrypt(&self) -> OperationResult {
         let mut answer = self.ciphertext_of(
             self.input.cipher(),
             decoded(&self.input.plaintext, PLAINTEXT_BYTES_MAX)?,
@@ -142,7 +146,7 @@ impl KmsRequest<'_> {
         Ok(answer)
     }
 
-    pub(super) fn decrypt(&self) -> Reply {
+    pub(super) fn decrypt(&self) -> OperationResult {
         self.refuse_recipient()?;
         let (arn, plaintext) = self.open(self.input.cipher())?;
         self.refuse_dry_run()?;
@@ -151,7 +155,7 @@ impl KmsRequest<'_> {
         )
     }
 
-    pub(super) fn re_encrypt(&self) -> Reply {
+    pub(super) fn re_encrypt(&self) -> OperationResult {
         let (source, plaintext) = self.open(self.input.source())?;
         let mut answer = self.ciphertext_of(self.input.destination(), plaintext)?;
         answer["SourceKeyId"] = json!(source);
@@ -160,7 +164,7 @@ impl KmsRequest<'_> {
         Ok(answer)
     }
 
-    pub(super) fn generate_data_key(&self, with_plaintext: bool) -> Reply {
+    pub(super) fn generate_data_key(&self, with_plaintext: bool) -> OperationResult {
         self.refuse_recipient()?;
         let data_key = random_bytes(
             match (
@@ -182,7 +186,7 @@ impl KmsRequest<'_> {
         Ok(answer)
     }
 
-    pub(super) fn generate_random(&self) -> Reply {
+    pub(super) fn generate_random(&self) -> OperationResult {
         self.refuse_recipient()?;
         self.input.custom_key_store_id.only("")?;
         let count = self.input.number_of_bytes.within(1..=RANDOM_BYTES_MAX)?;

@@ -1,8 +1,8 @@
 //! The API errors that are specific to KMS.
 
-use quorate_wire::frame::ApiCallError;
+use quorate_wire::framework::ApiCallError;
 
-use crate::unusable_keys::KeyError;
+use crate::unusable_keys::KeyUseError;
 
 pub(super) fn invalid_state(arn: &str, state: &str) -> ApiCallError {
     ApiCallError::coded("KMSInvalidStateException", format!("{arn} {state}."))
@@ -23,11 +23,11 @@ pub(super) fn quota(max: usize, of: &str) -> ApiCallError {
     ApiCallError::Quota(format!("The limit of {max} {of} is reached."))
 }
 
-impl From<KeyError> for ApiCallError {
-    fn from(error: KeyError) -> ApiCallError {
+impl From<KeyUseError> for ApiCallError {
+    fn from(error: KeyUseError) -> ApiCallError {
         match error {
-            KeyError::Locked(lock) => ApiCallError::coded(lock.code(), lock),
-            KeyError::Catalog(error) => error.into(),
+            KeyUseError::Locked(lock) => ApiCallError::coded(lock.code(), lock),
+            KeyUseError::Catalog(error) => error.into(),
         }
     }
 }

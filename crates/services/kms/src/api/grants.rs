@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::{ApiCallError, Reply, date};
+use quorate_wire::framework::{ApiCallError, OperationResult, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
@@ -10,9 +10,9 @@ use quorate_control::StoredRecord;
 
 use super::errors::quota;
 use super::request::KmsRequest;
-use crate::access::{Grant, KeyPolicyAndGrants};
 use crate::ciphertext::EncryptionContext;
 use crate::key::KmsKey;
+use crate::policy_and_grants::{Grant, KeyPolicyAndGrants};
 
 const GRANTS_MAX: usize = 50;
 const GRANT_BYTES_MAX: usize = 4_096;
@@ -70,14 +70,14 @@ impl KmsRequest<'_> {
         &self,
         stored: &StoredRecord<KmsKey>,
         grants: BTreeMap<String, Grant>,
-    ) -> Reply {
+    ) -> OperationResult {
         let access = KeyPolicyAndGrants::new(stored.record.access.policy.clone(), grants)
             .map_err(|why| ApiCallError::Invalid(why.to_string()))?;
         self.refuse_dry_run()?;
         self.change(stored, |key| key.access = access).await
     }
 
-    pub(super) async fn create_grant(&self) -> Reply {
+    pub(super) async fn create_grant(&self) -> OperationResult {
         let stored = self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)?;
         let grant = self.requested_grant()?;
         let mut grants = stored.record.access.grants.clone();
@@ -121,14 +121,14 @@ impl KmsRequest<'_> {
         Ok((key, id))
     }
 
-    pub(super) async fn end_grant(&self) -> Reply {
+    pub(super) async fn end_grant(&self) -> OperationResult {
         let (stored, id) = self.named_grant()?;
         let mut grants = stored.record.access.grants.clone();
         grants.remove(id);
         self.set_grants(&stored, grants).await
     }
 
-    pub(super) fn list_grants(&self) -> Reply {
+    pub(super) fn list_grants(&self) -> OperationResult {
         let key = self.key()?.record;
         let entries = key
             .access

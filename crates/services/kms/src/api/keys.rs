@@ -1,6 +1,6 @@
 //! KMS's API operations that create, describe, enable, disable and delete keys.
 
-use quorate_wire::frame::{ApiCallError, Reply, date};
+use quorate_wire::framework::{ApiCallError, OperationResult, date};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -24,7 +24,7 @@ fn description(text: String) -> Result<String, ApiCallError> {
 }
 
 impl KmsRequest<'_> {
-    pub(super) async fn create_key(&self) -> Reply {
+    pub(super) async fn create_key(&self) -> OperationResult {
         self.input.key_spec.only(SYMMETRIC)?;
         self.input.customer_master_key_spec.only(SYMMETRIC)?;
         self.input.key_usage.only("ENCRYPT_DECRYPT")?;
@@ -57,7 +57,7 @@ impl KmsRequest<'_> {
         Ok(self.metadata(&id, &key))
     }
 
-    pub(super) fn describe_key(&self) -> Reply {
+    pub(super) fn describe_key(&self) -> OperationResult {
         self.key().map(|key| self.metadata(&key.id, &key.record))
     }
 
@@ -95,7 +95,7 @@ impl KmsRequest<'_> {
         Ok(entries)
     }
 
-    pub(super) async fn update_description(&self) -> Reply {
+    pub(super) async fn update_description(&self) -> OperationResult {
         let text = description(self.input.description.required()?.clone())?;
         self.change(&self.living_key(&self.input.key_id)?, |key| {
             key.description = text
@@ -103,14 +103,14 @@ impl KmsRequest<'_> {
         .await
     }
 
-    pub(super) async fn set_state(&self, state: KeyState) -> Reply {
+    pub(super) async fn set_state(&self, state: KeyState) -> OperationResult {
         self.change(&self.living_key(&self.input.key_id)?, |key| {
             key.state = state
         })
         .await
     }
 
-    pub(super) async fn schedule_deletion(&self) -> Reply {
+    pub(super) async fn schedule_deletion(&self) -> OperationResult {
         let days = self
             .input
             .pending_window_in_days
@@ -128,7 +128,7 @@ impl KmsRequest<'_> {
         }))
     }
 
-    pub(super) async fn cancel_deletion(&self) -> Reply {
+    pub(super) async fn cancel_deletion(&self) -> OperationResult {
         let stored = self.key_by_id(&self.input.key_id)?;
         if !matches!(stored.record.state, KeyState::PendingDeletion(_)) {
             return Err(invalid_state(&stored.record.arn, "is not pending deletion"));

@@ -1,14 +1,14 @@
 //! The permissions that each operation needs.
 
-use quorate_wire::access::{PolicyKind, RequiredPermission, condition_keys};
-use quorate_wire::frame::ApiCallError;
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::{PolicyKind, RequiredPermission, condition_keys};
+use quorate_wire::framework::ApiCallError;
+use quorate_wire::model::OperationEnum;
 
 use super::encryption::EncryptionParameters;
 use super::request::KmsRequest;
-use crate::access::{Grant, GrantConstraint};
 use crate::api::model::Op;
 use crate::key_permissions::{on_key, with_context, with_spec};
+use crate::policy_and_grants::{Grant, GrantConstraint};
 
 fn with_constraint(need: RequiredPermission, grant: &Grant) -> RequiredPermission {
     let (kind, context) = match &grant.constraint {

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_wire::frame::{ApiCallError, Reply};
+use quorate_wire::framework::{ApiCallError, OperationResult};
 use serde_json::json;
 
 use super::errors::quota;
 use super::request::KmsRequest;
-use crate::access::{Grant, KeyPolicyAndGrants};
+use crate::policy_and_grants::{Grant, KeyPolicyAndGrants};
 
 const NAME: &str = "default";
 const POLICY_BYTES_MAX: usize = 32_768;
@@ -45,7 +45,7 @@ impl KmsRequest<'_> {
             .map_err(|_| ApiCallError::NotFound("No such policy exists".into()))
     }
 
-    pub(super) async fn put_policy(&self) -> Reply {
+    pub(super) async fn put_policy(&self) -> OperationResult {
         self.check_policy_name()?;
         let (stored, policy): (_, String) = (
             self.key_by_id(&self.input.key_id)?,
@@ -55,12 +55,12 @@ impl KmsRequest<'_> {
         self.change(&stored, |key| key.access = access).await
     }
 
-    pub(super) fn get_policy(&self) -> Reply {
+    pub(super) fn get_policy(&self) -> OperationResult {
         self.check_policy_name()?;
         Ok(json!({ "Policy": self.key()?.record.access.policy, "PolicyName": NAME }))
     }
 
-    pub(super) fn list_policies(&self) -> Reply {
+    pub(super) fn list_policies(&self) -> OperationResult {
         self.key()
             .map(|_| json!({ "PolicyNames": [NAME], "Truncated": false }))
     }

@@ -1,16 +1,16 @@
 //! One call: its request parameters, the key that it names, and the page that it asks for.
 
-use quorate_wire::frame::{ApiCallError, Member, Pager, Reply};
+use quorate_wire::framework::{ApiCallError, OperationResult, TokenPageRequest, TrackedParameter};
 use serde_json::{Value, json};
 
 use quorate_base::{Revision, UnixMillis};
 use quorate_control::{Catalog, StoredRecord, View};
-use quorate_wire::service::VerifiedCall;
+use quorate_wire::service::AuthenticatedApiCall;
 
 use super::errors::invalid_state;
 use crate::api::model::{Input, Op};
 use crate::key::{KeyState, KmsKey};
-use crate::names::find;
+use crate::key_identifiers::find;
 use crate::unusable_keys::{require_usable, write_key};
 
 /// The AWS-managed default keys of services. They have no catalog record and no key material, and each one's alias is its id.
@@ -23,7 +23,7 @@ pub(super) const MANAGED: [&str; 4] = [
 const PAGE_DEFAULT: u64 = 100;
 
 pub(super) struct KmsRequest<'a> {
-    pub(super) call: &'a VerifiedCall,
+    pub(super) call: &'a AuthenticatedApiCall,
     pub(super) operation: Op,
     pub(super) catalog: &'a Catalog,
     pub(super) input: &'a Input,
@@ -113,7 +113,7 @@ impl KmsRequest<'_> {
     /// A key that is to be changed. As at AWS, an alias cannot name it.
     pub(super) fn key_by_id(
         &self,
-        member: &Member<String>,
+        member: &TrackedParameter<String>,
     ) -> Result<StoredRecord<KmsKey>, ApiCallError> {
         let name = member.required()?;
         let key = self.users_key(name)?;
@@ -129,7 +129,7 @@ impl KmsRequest<'_> {
     /// As `key_by_id`, but also rejects a KMS key that is pending deletion.
     pub(super) fn living_key(
         &self,
-        member: &Member<String>,
+        member: &TrackedParameter<String>,
     ) -> Result<StoredRecord<KmsKey>, ApiCallError> {
         let key = self.key_by_id(member)?;
         match key.record.state {
@@ -145,7 +145,7 @@ impl KmsRequest<'_> {
         &self,
         stored: &StoredRecord<KmsKey>,
         change: impl FnOnce(&mut KmsKey),
-    ) -> Reply {
+    ) -> OperationResult {
         let mut key = stored.record.clone();
         change(&mut key);
         self.catalog
@@ -169,10 +169,10 @@ impl KmsRequest<'_> {
         &self,
         list: &str,
         items: impl IntoIterator<Item = (String, Value)>,
-    ) -> Reply {
+    ) -> OperationResult {
         let limit = self.input.limit.within(1..=1_000)?.unwrap_or(PAGE_DEFAULT);
         let limit = if self.is_joined() { u64::MAX } else { limit };
-        let (view, next) = Pager::new(limit, &self.input.marker)?.cut(items);
+        let (view, next) = TokenPageRequest::new(limit, &self.input.marker)?.cut(items);
         Ok(json!({ list: view, "Truncated": next.is_some(), "NextMarker": next }))
     }
 }

@@ -1,6 +1,6 @@
 //! Rotation of a key's material, by schedule and on demand.
 
-use quorate_wire::frame::{ApiCallError, Reply, date};
+use quorate_wire::framework::{ApiCallError, OperationResult, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
@@ -17,7 +17,7 @@ impl KmsRequest<'_> {
         self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)
     }
 
-    pub(super) async fn enable_rotation(&self) -> Reply {
+    pub(super) async fn enable_rotation(&self) -> OperationResult {
         let days = self
             .input
             .rotation_period_in_days
@@ -36,12 +36,12 @@ impl KmsRequest<'_> {
         .await
     }
 
-    pub(super) async fn disable_rotation(&self) -> Reply {
+    pub(super) async fn disable_rotation(&self) -> OperationResult {
         self.change(&self.rotatable_key()?, |key| key.rotation = None)
             .await
     }
 
-    pub(super) fn rotation_status(&self) -> Reply {
+    pub(super) fn rotation_status(&self) -> OperationResult {
         let key = self.key()?.record;
         let rotation = key
             .rotation
@@ -54,7 +54,7 @@ impl KmsRequest<'_> {
         }))
     }
 
-    pub(super) async fn rotate(&self) -> Reply {
+    pub(super) async fn rotate(&self) -> OperationResult {
         let stored = self.rotatable_key()?;
         let earlier = stored
             .record
@@ -73,7 +73,7 @@ impl KmsRequest<'_> {
         Ok(json!({ "KeyId": stored.record.arn }))
     }
 
-    pub(super) fn list_rotations(&self) -> Reply {
+    pub(super) fn list_rotations(&self) -> OperationResult {
         self.input.include_key_material.only("ROTATIONS_ONLY")?;
         let key = self.key()?.record;
         let entry = |(generation, material): (usize, &KeyMaterial)| {

@@ -3,22 +3,22 @@
 use std::collections::BTreeMap;
 
 use http::StatusCode;
-use quorate_wire::access::RequiredPermission;
+use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, Member, OperationOutput, ParsedCall,
-    Reply, require,
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
+    ParsedOperationCall, ServiceProtocol, TrackedParameter, require,
 };
 use serde_json::{Map, Value};
 
 use quorate_base::RegionName;
 use quorate_control::{Catalog, retry};
-use quorate_wire::service::{LocalOrUpstream, VerifiedCall};
+use quorate_wire::service::{AuthenticatedApiCall, CallHandlingSide};
 
 use super::request::KmsRequest;
 use crate::api::model::{Input, Op};
 use crate::key::{KeyState, KmsKey};
-use crate::names::find;
+use crate::key_identifiers::find;
 
 /// The size limit of a request's body. The largest request parameter is a policy of 32 KiB, which JSON may escape.
 const BODY_BYTES_MAX: usize = 256 << 10;
@@ -44,7 +44,7 @@ impl KmsService {
     /// Reads a parsed call, after bringing the catalog view up to date. So no gateway uses a key that another one has disabled.
     async fn read_fresh<'a>(
         &'a self,
-        parsed: &'a ParsedCall<'a, Self>,
+        parsed: &'a ParsedOperationCall<'a, Self>,
     ) -> Result<KmsRequest<'a>, ApiCallError> {
         let request = self.read(parsed)?;
         request.catalog.read::<KmsKey>("").await?;
@@ -53,7 +53,7 @@ impl KmsService {
 
     fn read<'a>(
         &'a self,
-        parsed: &'a ParsedCall<'a, Self>,
+        parsed: &'a ParsedOperationCall<'a, Self>,
     ) -> Result<KmsRequest<'a>, ApiCallError> {
         let call = parsed.call;
         let unserved =
@@ -68,7 +68,7 @@ impl KmsService {
     }
 }
 
-async fn dispatch(request: KmsRequest<'_>) -> Reply {
+async fn dispatch(request: KmsRequest<'_>) -> OperationResult {
     match request.operation {
         Op::CreateKey => request.create_key().await,
         Op::DescribeKey => request.describe_key(),
@@ -106,34 +106,34 @@ async fn dispatch(request: KmsRequest<'_>) -> Reply {
 
 /// Decides whether a call is served here or forwarded. New keys are made at the forwarded endpoint, whose services need them.
 /// Keys from before KMS was forwarded stay here.
-fn side(request: &KmsRequest<'_>) -> Result<LocalOrUpstream, ApiCallError> {
+fn side(request: &KmsRequest<'_>) -> Result<CallHandlingSide, ApiCallError> {
     let input = request.input;
     let members = [&input.key_id, &input.target_key_id, &input.alias_name];
-    for name in members.into_iter().filter_map(Member::text) {
+    for name in members.into_iter().filter_map(TrackedParameter::text) {
         // Describe DynamoDB's default key here, because Terraform compares a table's key with this answer.
         let is_of_tables = request.operation == Op::DescribeKey
             && request.arn_of(name) == request.arn("alias/aws/dynamodb");
         if is_of_tables || find::<KmsKey>(request.view(), name)?.is_some() {
-            return Ok(LocalOrUpstream::Here);
+            return Ok(CallHandlingSide::Here);
         }
     }
     let is_first_page = request.is_joined() && input.marker.get().is_none();
     Ok(match request.operation {
-        Op::ListKeys if is_first_page => LocalOrUpstream::Both("Keys"),
-        Op::ListAliases if is_first_page => LocalOrUpstream::Both("Aliases"),
+        Op::ListKeys if is_first_page => CallHandlingSide::Both("Keys"),
+        Op::ListAliases if is_first_page => CallHandlingSide::Both("Aliases"),
         _ if request.ciphertexts_key().is_ok() || request.named_grant().is_ok() => {
-            LocalOrUpstream::Here
+            CallHandlingSide::Here
         }
-        _ => LocalOrUpstream::There,
+        _ => CallHandlingSide::There,
     })
 }
 
 quorate_wire::into_service!(KmsService);
 
-impl FrameworkApi for KmsService {
+impl FrameworkServiceSpec for KmsService {
     const SIGNING_NAME: &'static str = "kms";
     const TARGET: Option<&'static str> = Some("TrentService.");
-    const FORMAT: ApiFormat = ApiFormat::Json;
+    const FORMAT: ServiceProtocol = ServiceProtocol::Json;
     const CODES: ErrorCodeTable = ErrorCodeTable {
         bad_token: bad("InvalidMarkerException"),
         not_found: bad("NotFoundException"),
@@ -145,31 +145,32 @@ impl FrameworkApi for KmsService {
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         require(call.body.len() <= BODY_BYTES_MAX, || {
             format!("A request has at most {BODY_BYTES_MAX} bytes.")
         })?;
         Self::FORMAT.decode(call)
     }
 
-    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
         // Forward the call if it cannot be read here: the external endpoint may know a region that Quorate does not. A catalog
         // error is ignored, as the call itself will hit it again.
-        self.read(parsed).map_or(LocalOrUpstream::There, |request| {
-            side(&request).unwrap_or(LocalOrUpstream::Here)
-        })
+        self.read(parsed)
+            .map_or(CallHandlingSide::There, |request| {
+                side(&request).unwrap_or(CallHandlingSide::Here)
+            })
     }
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read_fresh(parsed).await?.needs()
     }
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         retry(|| async { dispatch(self.read_fresh(parsed).await?).await })
             .await

@@ -1,6 +1,6 @@
 //! The tags of a key.
 
-use quorate_wire::frame::{ApiCallError, Reply, TagChange};
+use quorate_wire::framework::{ApiCallError, OperationResult, TagChange};
 use serde_json::json;
 
 use super::errors::invalid_tags;
@@ -11,7 +11,7 @@ impl KmsRequest<'_> {
         TagChange::read(&self.input.tags, &self.input.tag_keys).map_err(invalid_tags)
     }
 
-    pub(super) async fn change_tags(&self) -> Reply {
+    pub(super) async fn change_tags(&self) -> OperationResult {
         let stored = self.living_key(&self.input.key_id)?;
         let tags = self
             .tag_change()?
@@ -20,7 +20,7 @@ impl KmsRequest<'_> {
         self.change(&stored, |key| key.tags = tags).await
     }
 
-    pub(super) fn list_tags(&self) -> Reply {
+    pub(super) fn list_tags(&self) -> OperationResult {
         let tags = self.key()?.record.tags.into_iter();
         self.page(
             "Tags",

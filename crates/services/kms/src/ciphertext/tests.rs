@@ -6,8 +6,8 @@ use quorate_control::Record;
 
 use super::*;
 use crate::key::KmsKey;
-use crate::names::Alias;
-use crate::{KeyError, UnusableKeyRecord};
+use crate::key_identifiers::Alias;
+use crate::{KeyUseError, UnusableKeyRecord};
 
 const ID: &str = "00000000-0000-4000-8000-000000000000";
 const ARN: &str = "arn:aws:kms:us-east-1:123456789012:key/00000000-0000-4000-8000-000000000000";
@@ -45,7 +45,7 @@ fn context() -> EncryptionContext {
 
 #[test]
 fn a_released_ciphertext_opens_with_its_released_key() {
-    let ciphertext = Ciphertext::parse(BLOB).unwrap();
+    let ciphertext = ParsedCiphertextBlob::parse(BLOB).unwrap();
     assert_eq!((ciphertext.key_id, ciphertext.generation), (ID, 1));
     let opened = ciphertext.open(&key(json!("Enabled")).materials, &context());
     assert_eq!(opened.unwrap(), b"fake plaintext");
@@ -55,7 +55,7 @@ fn a_released_ciphertext_opens_with_its_released_key() {
 fn no_changed_or_shortened_ciphertext_opens() {
     let materials = key(json!("Enabled")).materials;
     let open = |blob: &[u8]| {
-        Ciphertext::parse(blob)
+        ParsedCiphertextBlob::parse(blob)
             .filter(|it| it.key_id == ID)?
             .open(&materials, &context())
     };
@@ -84,9 +84,9 @@ fn released_states_aliases_and_locks_keep_their_form() {
         let lock: UnusableKeyRecord =
             released("kms/lock", json!({"arn": ARN, "cause": cause, "since": 1}));
         assert_eq!(lock.code(), code);
-        assert!(KeyError::is_lock(&KeyError::Locked(lock).to_string()));
+        assert!(KeyUseError::is_lock(&KeyUseError::Locked(lock).to_string()));
     }
-    assert!(KeyError::is_lock(
+    assert!(KeyUseError::is_lock(
         "The KMS key is not accessible: a is disabled."
     ));
 }

@@ -6,17 +6,17 @@ use std::time::{Duration, Instant};
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, retry};
-use quorate_engines::{Cutover, SubscriptionSettings};
+use quorate_engines::{BlueGreenReplicationSettings, CutoverOperations};
 use quorate_rds::blue_green::{
-    BlueGreenDeployment, BlueGreenPair, BlueGreenSide, BlueGreenSideState, BlueGreenStage,
-    BlueGreenWriter,
+    BlueGreenDatabase, BlueGreenDeployment, BlueGreenSideState, BlueGreenStage, BlueGreenWriter,
+    LoadedBlueGreenDeployment,
 };
 use tokio::time::sleep;
 
 use super::table_comparison::BlueGreenComparison;
 use super::tasks::POLL_EVERY;
 use super::writer_rpc::CutoverRequest;
-use crate::{AgentHost, ReconcileError};
+use crate::{NodeAgentContext, ReconcileError};
 
 const STEP_EVERY: Duration = Duration::from_millis(500);
 const FOLLOW_EVERY: Duration = Duration::from_secs(3);
@@ -35,7 +35,7 @@ pub(super) struct BlueGreenDuty {
 }
 
 pub(super) struct BlueGreenTask {
-    pub(super) host: Arc<AgentHost>,
+    pub(super) host: Arc<NodeAgentContext>,
     pub(super) duty: BlueGreenDuty,
     pub(super) writer: BlueGreenWriter,
 }
@@ -86,7 +86,7 @@ impl BlueGreenTask {
         }
     }
 
-    fn state<'p>(&self, pair: &'p mut BlueGreenPair) -> &'p mut BlueGreenSideState {
+    fn state<'p>(&self, pair: &'p mut LoadedBlueGreenDeployment) -> &'p mut BlueGreenSideState {
         if self.duty.is_blue {
             &mut pair.stored.record.blue
         } else {
@@ -95,11 +95,11 @@ impl BlueGreenTask {
     }
 
     /// Reads the blue/green deployment with both its sides; none once its stage or this side's writer has changed.
-    fn pair(&self) -> Result<Option<BlueGreenPair>, CatalogError> {
+    fn pair(&self) -> Result<Option<LoadedBlueGreenDeployment>, CatalogError> {
         let view = self.host.catalog.view();
         let pair = view
             .read::<BlueGreenDeployment>(&self.duty.id)?
-            .map(|stored| BlueGreenPair::read(view, stored))
+            .map(|stored| LoadedBlueGreenDeployment::read(view, stored))
             .transpose()?;
         Ok(pair.filter(|pair| {
             let side = if self.duty.is_blue {
@@ -108,11 +108,14 @@ impl BlueGreenTask {
                 &pair.green
             };
             *pair.stage() == self.duty.stage
-                && side.as_ref().and_then(BlueGreenSide::writer).as_ref() == Some(&self.writer)
+                && side.as_ref().and_then(BlueGreenDatabase::writer).as_ref() == Some(&self.writer)
         }))
     }
 
-    async fn change(&self, edit: impl Fn(&mut BlueGreenPair)) -> Result<(), CatalogError> {
+    async fn change(
+        &self,
+        edit: impl Fn(&mut LoadedBlueGreenDeployment),
+    ) -> Result<(), CatalogError> {
         retry(|| async {
             let view = self.host.catalog.current_view().await?;
             let Some(pair) = self.pair()? else {
@@ -143,8 +146,11 @@ impl BlueGreenTask {
         };
         let server = self.host.running_server(&self.writer.member)?;
         if pair.stage().is_over() {
-            let is_replica =
-                !self.duty.is_blue && pair.green.as_ref().is_some_and(BlueGreenSide::is_replica);
+            let is_replica = !self.duty.is_blue
+                && pair
+                    .green
+                    .as_ref()
+                    .is_some_and(BlueGreenDatabase::is_replica);
             if !self.state(&mut pair).is_unlinked && !is_replica {
                 server.cutover().unlink().await?;
             }
@@ -175,7 +181,7 @@ impl BlueGreenTask {
 
     async fn step_blue(
         &self,
-        blue: &BlueGreenSide,
+        blue: &BlueGreenDatabase,
         sides: BlueGreenComparison<'_>,
     ) -> Result<Option<String>, ReconcileError> {
         let server = sides.blue;
@@ -203,7 +209,7 @@ impl BlueGreenTask {
 
     async fn compare(
         &self,
-        blue: &BlueGreenSide,
+        blue: &BlueGreenDatabase,
         sides: &BlueGreenComparison<'_>,
     ) -> Result<Option<String>, ReconcileError> {
         if let Some(why) = summary(sides.blue.obstacles(blue.master().0).await?) {
@@ -267,7 +273,7 @@ impl BlueGreenTask {
 
     async fn hand_over(
         &self,
-        blue: &BlueGreenSide,
+        blue: &BlueGreenDatabase,
         sides: &BlueGreenComparison<'_>,
     ) -> Result<Option<String>, ReconcileError> {
         while !sides.blue.exclude_clients().await? {
@@ -295,7 +301,7 @@ impl BlueGreenTask {
             .ask_writer(sides.green, CutoverRequest::Complete(Vec::new()))
             .await?;
         self.change(|pair| {
-            if pair.green.as_ref().and_then(BlueGreenSide::writer) == sides.green.writer() {
+            if pair.green.as_ref().and_then(BlueGreenDatabase::writer) == sides.green.writer() {
                 pair.enter(BlueGreenStage::Opening);
             } else {
                 pair.cancel("The green side lost its writer.");
@@ -307,10 +313,10 @@ impl BlueGreenTask {
 
     async fn step_green(
         &self,
-        server: &dyn Cutover,
+        server: &dyn CutoverOperations,
         deployment: &BlueGreenDeployment,
-        blue: &BlueGreenSide,
-        green: &BlueGreenSide,
+        blue: &BlueGreenDatabase,
+        green: &BlueGreenDatabase,
     ) -> Result<Option<String>, ReconcileError> {
         match &self.duty.stage {
             BlueGreenStage::Copying(kept_from) if green.is_settled() => {
@@ -325,7 +331,7 @@ impl BlueGreenTask {
                         .is_none()
                 {
                     self.change(|pair| {
-                        pair.green.iter_mut().for_each(BlueGreenSide::promote);
+                        pair.green.iter_mut().for_each(BlueGreenDatabase::promote);
                         pair.enter(BlueGreenStage::Detaching(kept_from.clone()));
                     })
                     .await?;
@@ -352,7 +358,7 @@ impl BlueGreenTask {
                     return Ok(Some(String::from("The blue side has no running writer.")));
                 };
                 let trouble = server
-                    .subscribe(&SubscriptionSettings {
+                    .subscribe(&BlueGreenReplicationSettings {
                         source: source.address,
                         fork: &deployment.fork,
                         owner: green.resource_id(),

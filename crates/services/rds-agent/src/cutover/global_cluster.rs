@@ -6,23 +6,23 @@ use std::time::{Duration, Instant};
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{CatalogError, StoredRecord, View, key_of};
-use quorate_engines::{Cutover, CutoverLogPosition};
+use quorate_engines::{CutoverLogPosition, CutoverOperations};
 use quorate_metrics::MetricSubject;
 use quorate_neighbours::offer;
-use quorate_rds::blue_green::{BlueGreenSide, BlueGreenWriter};
+use quorate_rds::blue_green::{BlueGreenDatabase, BlueGreenWriter};
 use quorate_rds::clusters::model::{
     Cluster, CrossRegionClusterSource, GlobalMembership, WriterDemotion,
 };
 use quorate_rds::clusters::transitions;
 use quorate_rds::global::{
-    GlobalCluster, GlobalClusterSync, GlobalPrimaryChange, begin_rebuild, member_of, write,
+    GlobalCluster, GlobalPrimaryChange, GlobalRecordSynchronizer, begin_rebuild, member_of, write,
 };
 use quorate_region::transport::RpcRouter;
 use tokio::time::{sleep, timeout};
 
 use super::lag_tracker::SecondaryLagTracker;
 use super::writer_rpc::CutoverRequest;
-use crate::{AgentHost, ReconcileError};
+use crate::{NodeAgentContext, ReconcileError};
 
 /// The cross-region RPC that returns a global cluster member's log position, if it can replicate or be replicated from. The
 /// request has the caller's membership and, from a primary, its master password's fingerprint.
@@ -37,10 +37,10 @@ const DEMOTED_MS_MAX: u64 = 30_000;
 const STUCK_MAX: Duration = Duration::from_secs(30);
 const REBUILDS_APART: Duration = Duration::from_secs(60);
 
-impl AgentHost {
+impl NodeAgentContext {
     /// This region's copies of global clusters' records.
-    pub fn global_copies(&self) -> GlobalClusterSync {
-        GlobalClusterSync {
+    pub fn global_copies(&self) -> GlobalRecordSynchronizer {
+        GlobalRecordSynchronizer {
             catalog: self.catalog.clone(),
             links: self.links.clone(),
             owner: self.config.owner.clone(),
@@ -48,7 +48,7 @@ impl AgentHost {
     }
 }
 
-pub(super) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(super) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     host.global_copies().route(router);
     let own = host.clone();
     offer(
@@ -70,8 +70,11 @@ pub(super) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
                 if !is_fit || primary_logged_nondeterministic(view, cluster)? {
                     return Ok(None);
                 }
-                host.ask_writer(&BlueGreenSide::Cluster(stored), CutoverRequest::Position)
-                    .await
+                host.ask_writer(
+                    &BlueGreenDatabase::Cluster(stored),
+                    CutoverRequest::Position,
+                )
+                .await
             }
         },
     );
@@ -87,9 +90,9 @@ fn primary_logged_nondeterministic(view: &View, cluster: &Cluster) -> Result<boo
 }
 
 /// The catalog records and the local writer, for one reconcile pass of a global cluster.
-struct GlobalClusterPass<'a> {
-    host: &'a AgentHost,
-    server: &'a dyn Cutover,
+struct GlobalWriterPassContext<'a> {
+    host: &'a NodeAgentContext,
+    server: &'a dyn CutoverOperations,
     global: StoredRecord<GlobalCluster>,
     cluster: &'a StoredRecord<Cluster>,
     own: &'a GlobalMembership,
@@ -103,7 +106,7 @@ struct GlobalWriterState {
     rebuilt_at: Option<Instant>,
 }
 
-pub(super) async fn run(host: Arc<AgentHost>, id: String, writer: BlueGreenWriter) {
+pub(super) async fn run(host: Arc<NodeAgentContext>, id: String, writer: BlueGreenWriter) {
     let mut changes = host
         .catalog
         .view()
@@ -119,7 +122,7 @@ pub(super) async fn run(host: Arc<AgentHost>, id: String, writer: BlueGreenWrite
 }
 
 async fn step(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     id: &str,
     writer: &BlueGreenWriter,
     memory: &mut GlobalWriterState,
@@ -137,7 +140,7 @@ async fn step(
         return Ok(());
     };
     let server = host.running_server(&writer.member)?;
-    let step = GlobalClusterPass {
+    let step = GlobalWriterPassContext {
         host,
         server: server.cutover(),
         global,
@@ -176,7 +179,7 @@ async fn step(
     }
 }
 
-impl GlobalClusterPass<'_> {
+impl GlobalWriterPassContext<'_> {
     /// Edits the global cluster's record. Does nothing if its switchover or failover state, or the local cluster's epoch, has
     /// changed since this reconcile pass read them.
     async fn change(&self, edit: impl FnOnce(&mut GlobalCluster)) -> Result<(), ReconcileError> {
@@ -249,7 +252,7 @@ impl GlobalClusterPass<'_> {
             self.is_reached(to, &self.server.position().await?, CLOSE_WITHIN)
                 .await
         };
-        let side = BlueGreenSide::Cluster(self.cluster.clone());
+        let side = BlueGreenDatabase::Cluster(self.cluster.clone());
         if side.is_replica() || !side.is_settled() || !is_close().await? {
             return Ok(());
         }
@@ -278,7 +281,7 @@ impl GlobalClusterPass<'_> {
     ) -> Result<(), ReconcileError> {
         if self.is_reached(to, end, STEP_EVERY * 5).await? {
             self.change(|global| global.hand_over(to)).await?;
-            BlueGreenSide::Cluster(self.cluster.clone())
+            BlueGreenDatabase::Cluster(self.cluster.clone())
                 .interruption()
                 .finish(&self.host.catalog)
                 .await?;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use quorate_base::UnixMillis;
-use quorate_engines::{Cutover, CutoverLogPosition, EngineError};
+use quorate_engines::{CutoverLogPosition, CutoverOperations, EngineError};
 
 /// The most positions of the primary that are tracked until the secondary reaches them. Beyond this, the lag is overstated.
 const PENDING_MAX: usize = 3_600;
@@ -33,7 +33,7 @@ impl SecondaryLagTracker {
     /// Records the secondary's log position. True if it has reached every position that the primary reported.
     pub(super) fn record_position(
         &mut self,
-        server: &dyn Cutover,
+        server: &dyn CutoverOperations,
         own: &CutoverLogPosition,
     ) -> Result<bool, EngineError> {
         self.has_moved |= std::mem::replace(&mut self.own, own.clone()) != *own;

@@ -5,11 +5,11 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use quorate_engines::{Cutover, TableSpec};
-use quorate_rds::blue_green::BlueGreenSide;
+use quorate_engines::{CutoverOperations, CutoverTable};
+use quorate_rds::blue_green::BlueGreenDatabase;
 
 use super::writer_rpc::{CutoverRequest, REACH_WITHIN};
-use crate::{AgentHost, ReconcileError};
+use crate::{NodeAgentContext, ReconcileError};
 
 /// A table below this size is first compared without blocking its writes, as most are idle.
 const SMALL_BYTES: u64 = 8 << 20;
@@ -19,9 +19,9 @@ const HOLD_MAX: Duration = Duration::from_millis(1_500);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct BlueGreenComparison<'a> {
-    pub(super) host: &'a AgentHost,
-    pub(super) blue: &'a dyn Cutover,
-    pub(super) green: &'a BlueGreenSide,
+    pub(super) host: &'a NodeAgentContext,
+    pub(super) blue: &'a dyn CutoverOperations,
+    pub(super) green: &'a BlueGreenDatabase,
     pub(super) is_scanning: AtomicBool,
 }
 
@@ -61,7 +61,7 @@ impl BlueGreenComparison<'_> {
 
     /// Gives the green side what replication has left out since the comparison. The blue side must be closed, and the green one must
     /// have caught up.
-    pub(super) async fn carry_over(&self, blue: &BlueGreenSide) -> Result<(), ReconcileError> {
+    pub(super) async fn carry_over(&self, blue: &BlueGreenDatabase) -> Result<(), ReconcileError> {
         for view in self.blue.refreshed_views().await? {
             self.host
                 .ask_writer(self.green, CutoverRequest::Refresh(view))
@@ -95,7 +95,7 @@ impl BlueGreenComparison<'_> {
 
     async fn checksums_at_one_position(
         &self,
-        table: &TableSpec,
+        table: &CutoverTable,
     ) -> Result<[String; 2], ReconcileError> {
         loop {
             self.catch_up().await?;
@@ -116,7 +116,7 @@ impl BlueGreenComparison<'_> {
     /// taken.
     async fn checksums(
         &self,
-        table: &TableSpec,
+        table: &CutoverTable,
         hold: Option<(Box<dyn Send>, Instant)>,
     ) -> Result<Option<[String; 2]>, ReconcileError> {
         let (own, ticket) = tokio::join!(

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_control::{CatalogError, key_of};
-use quorate_rds::blue_green::{BlueGreenDeployment, BlueGreenPair, BlueGreenSide, BlueGreenWriter};
+use quorate_rds::blue_green::{
+    BlueGreenDatabase, BlueGreenDeployment, BlueGreenWriter, LoadedBlueGreenDeployment,
+};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::Instance;
 use tokio::task::JoinSet;
 
 use super::{blue_green, global_cluster};
-use crate::AgentHost;
+use crate::NodeAgentContext;
 
 pub(super) const POLL_EVERY: Duration = Duration::from_millis(5);
 
@@ -22,7 +24,7 @@ enum CutoverDuty {
     Global(String),
 }
 
-pub(crate) async fn run(host: &Arc<AgentHost>) {
+pub(crate) async fn run(host: &Arc<NodeAgentContext>) {
     let mut changes = host.catalog.view().watch(&[
         key_of::<BlueGreenDeployment>(""),
         key_of::<Instance>(""),
@@ -49,7 +51,7 @@ pub(crate) async fn run(host: &Arc<AgentHost>) {
     }
 }
 
-async fn perform(host: Arc<AgentHost>, (duty, writer): (CutoverDuty, BlueGreenWriter)) {
+async fn perform(host: Arc<NodeAgentContext>, (duty, writer): (CutoverDuty, BlueGreenWriter)) {
     match duty {
         CutoverDuty::Global(id) => global_cluster::run(host, id, writer).await,
         CutoverDuty::Deployment(duty) => {
@@ -58,18 +60,18 @@ async fn perform(host: Arc<AgentHost>, (duty, writer): (CutoverDuty, BlueGreenWr
     }
 }
 
-fn duties(host: &AgentHost) -> Result<Vec<(CutoverDuty, BlueGreenWriter)>, CatalogError> {
+fn duties(host: &NodeAgentContext) -> Result<Vec<(CutoverDuty, BlueGreenWriter)>, CatalogError> {
     let view = host.catalog.view();
     let mut due = Vec::new();
-    let mut add = |duty, side: Option<&BlueGreenSide>| {
+    let mut add = |duty, side: Option<&BlueGreenDatabase>| {
         due.extend(
-            side.and_then(BlueGreenSide::writer)
+            side.and_then(BlueGreenDatabase::writer)
                 .filter(|it| it.node == host.config.node)
                 .map(|writer| (duty, writer)),
         )
     };
     for stored in view.select(BlueGreenDeployment::needs_writers)? {
-        let pair = BlueGreenPair::read(view, stored)?;
+        let pair = LoadedBlueGreenDeployment::read(view, stored)?;
         for (is_blue, side) in [(true, &pair.blue), (false, &pair.green)] {
             add(
                 CutoverDuty::Deployment(blue_green::BlueGreenDuty {
@@ -86,7 +88,7 @@ fn duties(host: &AgentHost) -> Result<Vec<(CutoverDuty, BlueGreenWriter)>, Catal
         if let Some(own) = stored.record.global.clone() {
             add(
                 CutoverDuty::Global(own.global),
-                Some(&BlueGreenSide::Cluster(stored)),
+                Some(&BlueGreenDatabase::Cluster(stored)),
             );
         }
     }

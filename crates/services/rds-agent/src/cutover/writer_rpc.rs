@@ -5,13 +5,15 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use quorate_control::NodeRecord;
-use quorate_engines::{CutoverLogPosition, PendingChecksum, SequenceValue, SqlServer, TableSpec};
-use quorate_rds::blue_green::BlueGreenSide;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_engines::{
+    CutoverLogPosition, CutoverSequenceValue, CutoverTable, PendingTableChecksum, SqlServer,
+};
+use quorate_rds::blue_green::BlueGreenDatabase;
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 use serde::{Deserialize, Serialize};
 
 use super::tasks::POLL_EVERY;
-use crate::{AgentHost, ReconcileError};
+use crate::{NodeAgentContext, ReconcileError};
 
 const METHOD: &str = "rds.cutover";
 
@@ -29,17 +31,17 @@ pub(super) enum CutoverRequest {
     /// Waits until this log position is applied, for up to `REACH_WITHIN`.
     Reach(CutoverLogPosition),
     /// Opens a read snapshot of a table. The reply is a ticket that identifies the snapshot in a `Checksum` request.
-    Snapshot(TableSpec),
+    Snapshot(CutoverTable),
     Checksum(String),
-    Refresh(TableSpec),
-    Complete(Vec<SequenceValue>),
+    Refresh(CutoverTable),
+    Complete(Vec<CutoverSequenceValue>),
     /// A user and the hash of its password.
     Password(String, String),
 }
 
-type PendingChecksums = Arc<Mutex<BTreeMap<String, PendingChecksum>>>;
+type PendingCutoverChecksums = Arc<Mutex<BTreeMap<String, PendingTableChecksum>>>;
 
-impl AgentHost {
+impl NodeAgentContext {
     pub(super) fn running_server(
         &self,
         member: &str,
@@ -50,7 +52,7 @@ impl AgentHost {
 
     pub(super) async fn ask_writer(
         &self,
-        side: &BlueGreenSide,
+        side: &BlueGreenDatabase,
         request: CutoverRequest,
     ) -> Result<Option<String>, ReconcileError> {
         let away = || ReconcileError::Host(format!("{} has no running writer.", side.name()));
@@ -86,12 +88,12 @@ impl AgentHost {
     }
 }
 
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let own = host.clone();
-    let snapshots = PendingChecksums::default();
+    let snapshots = PendingCutoverChecksums::default();
     router.on(
         METHOD,
-        move |_: RpcPeer, (member, request): (String, CutoverRequest)| {
+        move |_: AuthenticatedRpcCaller, (member, request): (String, CutoverRequest)| {
             let host = own.clone();
             let snapshots = snapshots.clone();
             async move {
@@ -105,8 +107,8 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
 }
 
 async fn answer(
-    host: &AgentHost,
-    snapshots: PendingChecksums,
+    host: &NodeAgentContext,
+    snapshots: PendingCutoverChecksums,
     member: &str,
     request: CutoverRequest,
 ) -> Result<Option<String>, ReconcileError> {

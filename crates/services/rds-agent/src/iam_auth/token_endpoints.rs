@@ -6,14 +6,14 @@ use std::net::IpAddr;
 use quorate_base::RegionName;
 use quorate_control::{Catalog, CatalogError, EndpointAddress, StoredRecord, endpoint_name};
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::multi_az;
+use quorate_rds::clusters::multi_az_endpoints;
 use quorate_rds::clusters::transitions::{endpoints, member_endpoint_id};
 use quorate_rds::model::Instance;
 use quorate_wire::tags::Tag;
 
 /// The endpoints through which clients can reach one database server, each with its id in the catalog.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct TokenEndpoints {
+pub(super) struct IamLoginEndpoints {
     endpoints: Vec<(String, EndpointAddress)>,
     /// The resource id by which IAM policies name the instance, or the member's cluster.
     pub(super) resource_id: String,
@@ -21,24 +21,24 @@ pub(super) struct TokenEndpoints {
     pub(super) tags: Vec<Tag>,
 }
 
-impl TokenEndpoints {
+impl IamLoginEndpoints {
     /// The endpoints that lead to the member with this resource id; none where it accepts no IAM tokens.
     pub(super) fn to(
         catalog: &Catalog,
         member: &str,
-    ) -> Result<Option<TokenEndpoints>, CatalogError> {
+    ) -> Result<Option<IamLoginEndpoints>, CatalogError> {
         let instances = catalog.view().list::<Instance>()?;
         let found = instances.iter().find(|i| i.record.resource_id == member);
         if let Some(StoredRecord { id, record, .. }) = found {
             let own = (member_endpoint_id(id), record.endpoint);
             // Each endpoint of a Multi-AZ DB cluster may lead to any of its members.
-            let further = multi_az::endpoints(id, record).into_iter();
+            let further = multi_az_endpoints::endpoints(id, record).into_iter();
             let further = further.map(|(id, endpoint)| (id, endpoint.at));
             let ways = std::iter::once(own).chain(further).collect();
             return Ok(record
                 .settings
                 .iam_authentication
-                .then_some(TokenEndpoints {
+                .then_some(IamLoginEndpoints {
                     endpoints: ways,
                     resource_id: member.to_owned(),
                     tags: record.tags.clone(),
@@ -47,11 +47,11 @@ impl TokenEndpoints {
         let clusters = catalog.view().list::<Cluster>()?;
         let mut clusters = clusters.iter();
         Ok(clusters
-            .find_map(|cluster| TokenEndpoints::to_member(&cluster.id, &cluster.record, member)))
+            .find_map(|cluster| IamLoginEndpoints::to_member(&cluster.id, &cluster.record, member)))
     }
 
     /// The endpoints that may lead to a cluster's member: its own and the cluster's, but not those of other members.
-    fn to_member(id: &str, cluster: &Cluster, member: &str) -> Option<TokenEndpoints> {
+    fn to_member(id: &str, cluster: &Cluster, member: &str) -> Option<IamLoginEndpoints> {
         let mut members = cluster.members.iter();
         let (name, _) = members.find(|(_, m)| m.resource_id == member)?;
         let of_others = cluster.members.keys().filter(|other| *other != name);
@@ -60,7 +60,7 @@ impl TokenEndpoints {
             .into_iter()
             .filter(|(endpoint, _)| !of_others.contains(endpoint))
             .map(|(endpoint, to)| (endpoint, to.at));
-        let ways = TokenEndpoints {
+        let ways = IamLoginEndpoints {
             endpoints: ways.collect(),
             resource_id: cluster.public_id().to_owned(),
             tags: cluster.tags.clone(),
@@ -97,14 +97,17 @@ mod tests {
     fn a_member_is_reached_by_its_clusters_endpoints_and_its_own() {
         let mut cluster = quorate_rds::clusters::fixture::cluster(2);
         let member = cluster.members["m2"].resource_id.clone();
-        assert_eq!(TokenEndpoints::to_member("c", &cluster, &member), None);
+        assert_eq!(IamLoginEndpoints::to_member("c", &cluster, &member), None);
         cluster.settings.iam_authentication = true;
-        let TokenEndpoints {
+        let IamLoginEndpoints {
             endpoints: ways, ..
-        } = TokenEndpoints::to_member("c", &cluster, &member).unwrap();
+        } = IamLoginEndpoints::to_member("c", &cluster, &member).unwrap();
         let ids: Vec<&str> = ways.iter().map(|(id, _)| id.as_str()).collect();
         assert_eq!(ids, ["rds-cluster-ro:c", "rds-cluster:c", "rds:m2"]);
-        assert_eq!(TokenEndpoints::to_member("c", &cluster, "db-OTHER"), None);
+        assert_eq!(
+            IamLoginEndpoints::to_member("c", &cluster, "db-OTHER"),
+            None
+        );
     }
 
     #[test]
@@ -112,7 +115,7 @@ mod tests {
         let region = "us-east-1".parse().unwrap();
         let shared = "10.0.0.1".parse().unwrap();
         let reported = |at| {
-            let ways = TokenEndpoints {
+            let ways = IamLoginEndpoints {
                 endpoints: vec![(member_endpoint_id("one"), at)],
                 resource_id: String::new(),
                 tags: Vec::new(),

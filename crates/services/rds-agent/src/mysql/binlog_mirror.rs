@@ -11,17 +11,17 @@ use bytes::Bytes;
 use quorate_base::{Epoch, NodeId};
 use quorate_control::NodeRecord;
 use quorate_mysql::{
-    BinlogFileSize, BinlogMirror, BinlogRange, CompleteBinlogMirror, MysqlPaths, RunningMysql,
+    BinlogFileExtent, BinlogMirror, BinlogRange, CompleteBinlogMirror, MysqlPaths, RunningMysql,
     is_log_read_by_users, number_log_apart,
 };
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::primary::space_is_below;
 use crate::reconcile_loop::ReconcileError;
@@ -61,16 +61,19 @@ struct BinlogPullTask {
 }
 
 /// Registers the RPC with which standbys fetch the binlogs of this node's primaries.
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let own = host.clone();
-    router.on(SIZES_METHOD, move |_: RpcPeer, primary: MirroredPrimary| {
-        let server = server_of(&own, &primary);
-        async move { server?.log_sizes().await.map_err(|e| e.to_string()) }
-    });
+    router.on(
+        SIZES_METHOD,
+        move |_: AuthenticatedRpcCaller, primary: MirroredPrimary| {
+            let server = server_of(&own, &primary);
+            async move { server?.log_sizes().await.map_err(|e| e.to_string()) }
+        },
+    );
     let own = host.clone();
     router.on(
         RANGE_METHOD,
-        move |_: RpcPeer, (primary, range): (MirroredPrimary, BinlogRange)| {
+        move |_: AuthenticatedRpcCaller, (primary, range): (MirroredPrimary, BinlogRange)| {
             let server = server_of(&own, &primary);
             async move {
                 let read = server?.read_log(range).await;
@@ -80,7 +83,10 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
     );
 }
 
-fn server_of(host: &AgentHost, primary: &MirroredPrimary) -> Result<Arc<RunningMysql>, String> {
+fn server_of(
+    host: &NodeAgentContext,
+    primary: &MirroredPrimary,
+) -> Result<Arc<RunningMysql>, String> {
     let assignment =
         MemberAssignment::at(&host.catalog, &primary.resource_id).map_err(|e| e.to_string())?;
     let leads =
@@ -182,7 +188,7 @@ impl LocalMember {
 
 impl BinlogPullTask {
     fn begin(
-        host: &Arc<AgentHost>,
+        host: &Arc<NodeAgentContext>,
         paths: &MysqlPaths,
         primary: MirroredPrimary,
     ) -> BinlogPullTask {
@@ -210,7 +216,7 @@ impl BinlogPullTask {
 }
 
 struct BinlogPuller {
-    host: Arc<AgentHost>,
+    host: Arc<NodeAgentContext>,
     paths: MysqlPaths,
     primary: MirroredPrimary,
     stop: CancellationToken,
@@ -238,7 +244,7 @@ impl BinlogPuller {
     }
 
     async fn pull(&self, mirror: &mut BinlogMirror) -> Result<(), ReconcileError> {
-        let sizes: Vec<BinlogFileSize> = self.ask(SIZES_METHOD, &self.primary).await?;
+        let sizes: Vec<BinlogFileExtent> = self.ask(SIZES_METHOD, &self.primary).await?;
         let lacking = mirror.lacking(&sizes).await?;
         let bytes: u64 = lacking.iter().map(|range| range.bytes).sum();
         if space_is_below(self.paths.root(), bytes + SPACE_BYTES_MIN) {

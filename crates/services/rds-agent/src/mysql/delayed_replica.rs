@@ -5,8 +5,8 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_control::CatalogError;
 use quorate_mysql::{
-    FollowerStatus, RunningMysql, SourceSettings, StopPointOutcome, StopPointRun, delay_in_force,
-    replica_delay, set_source,
+    FollowerSourceSettings, FollowerStatus, RunningMysql, StopPointOutcome, StopPointRequest,
+    delay_in_force, replica_delay, set_source,
 };
 use quorate_rds::model::{EventCategory, Instance};
 
@@ -33,7 +33,7 @@ impl LocalMember {
             assignment.instance().is_replication_paused
                 && state.is_none_or(|state| !state.streaming)
         };
-        let is_paused = is_paused || StopPointRun::read(server).await?.is_some();
+        let is_paused = is_paused || StopPointRequest::read(server).await?.is_some();
         self.note_pause(assignment, is_paused).await?;
         Ok(is_paused)
     }
@@ -43,9 +43,10 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         server: &RunningMysql,
-        source: &SourceSettings,
+        source: &FollowerSourceSettings,
     ) -> Result<bool, ReconcileError> {
-        let (Some(run), Some(engine)) = (StopPointRun::read(server).await?, self.engine.as_mut())
+        let (Some(run), Some(engine)) =
+            (StopPointRequest::read(server).await?, self.engine.as_mut())
         else {
             return Ok(false);
         };
@@ -80,7 +81,7 @@ impl LocalMember {
         server: &RunningMysql,
         within: Duration,
     ) -> Result<(), ReconcileError> {
-        let Some(run) = StopPointRun::read(server).await? else {
+        let Some(run) = StopPointRequest::read(server).await? else {
             return Ok(());
         };
         let end = run.wait(server, within).await?;
@@ -91,7 +92,7 @@ impl LocalMember {
         &self,
         assignment: &MemberAssignment,
         server: &RunningMysql,
-        run: &StopPointRun,
+        run: &StopPointRequest,
         end: StopPointOutcome,
     ) -> Result<(), ReconcileError> {
         run.close(server, end).await?;

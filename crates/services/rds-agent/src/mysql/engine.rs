@@ -5,35 +5,37 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use quorate_backup::LogFileSeries;
+use quorate_backup::ArchivedLogRun;
 use quorate_base::Epoch;
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_engines::smoke_test::SmokeTestEnvironment;
 use quorate_engines::{
-    ArchivedLogPosition, ChecksumComparison, EngineAccount, EngineError, MemberPaths, MemberRole,
-    SettingInfo, TableChecksums, UpgradeTool,
+    ArchivedLogPosition, ChecksumComparison, EngineError, EngineOsAccount, EngineParameterInfo,
+    MemberPaths, MemberRole, TableChecksumPass, UpgradeTool,
 };
-use quorate_integrity::{BadPage, ExtentCheckDepth, InnodbPages, LogScanResult, PageFormat};
+use quorate_integrity::{
+    BadPage, ExtentCheckDepth, InnodbPageFormat, PageFormat, RecoverableLogEnd,
+};
 use quorate_mysql::{
     MysqlPaths, MysqlUpgradeTool, RunningMysql, admin_password, check_data, describe_mysql,
     forget_delay, last_transaction, log_ends_before, major_version_of, reset_replication,
     scan_logs,
 };
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
-use quorate_rds::model::{LogOffset, LogToReplay, MajorUpgrade, Snapshot};
+use quorate_rds::model::{ArchivedLogOffset, LogToReplay, MajorUpgrade, Snapshot};
 use quorate_rds::offerings::EngineProgram;
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
-use crate::engine::{InstanceEngine, InstanceServer};
+use crate::dependencies::NodeAgentContext;
 use crate::engine_start::EngineStartOptions;
-use crate::log_check::{LogEnd, read_log};
+use crate::engine_traits::{InstanceEngine, InstanceServer};
 use crate::log_download::RestoreLogFolder;
+use crate::log_end_comparison::{LogEndPosition, read_log};
 use crate::member_state::{LocalMember, RunningEngine};
 use crate::mysql::snapshot::MysqlSnapshotSource;
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
-use crate::snapshot_attempt::{SnapshotDataSource, SnapshotOptions};
+use crate::snapshot_attempt::{SnapshotAttemptInputs, SnapshotCopyMethod};
 
 pub(crate) struct MysqlEngine;
 
@@ -43,16 +45,20 @@ impl InstanceEngine for MysqlEngine {
         Ok(member.mysql_paths()?.holds_data())
     }
 
-    fn data_bytes(&self, paths: &MemberPaths, account: &EngineAccount) -> Result<u64, EngineError> {
+    fn data_bytes(
+        &self,
+        paths: &MemberPaths,
+        account: &EngineOsAccount,
+    ) -> Result<u64, EngineError> {
         MysqlPaths::new(paths.root(), account)?.data_bytes()
     }
 
     async fn describe(
         &self,
-        host: &AgentHost,
+        host: &NodeAgentContext,
         bench: &SmokeTestEnvironment,
         version: &str,
-    ) -> Result<Vec<SettingInfo>, String> {
+    ) -> Result<Vec<EngineParameterInfo>, String> {
         let found = host.mysql(version).map_err(|error| error.to_string())?;
         describe_mysql(bench, &found.install)
             .await
@@ -79,7 +85,7 @@ impl InstanceEngine for MysqlEngine {
         &self,
         member: &LocalMember,
         _assignment: &MemberAssignment,
-    ) -> Result<Option<LogScanResult>, ReconcileError> {
+    ) -> Result<Option<RecoverableLogEnd>, ReconcileError> {
         let data = member.mysql_paths()?.data();
         read_log(move || scan_logs(&data)).await
     }
@@ -136,7 +142,7 @@ impl InstanceEngine for MysqlEngine {
         &self,
         _member: &LocalMember,
         _assignment: &MemberAssignment,
-        _archived: &[LogFileSeries<LogOffset>],
+        _archived: &[ArchivedLogRun<ArchivedLogOffset>],
         _from: u64,
     ) -> Result<bool, ReconcileError> {
         // The archive has the binary log, and not InnoDB's redo log.
@@ -148,7 +154,7 @@ impl InstanceEngine for MysqlEngine {
         _member: &LocalMember,
         _assignment: &MemberAssignment,
     ) -> Result<Option<&'static dyn PageFormat>, ReconcileError> {
-        Ok(Some(&InnodbPages))
+        Ok(Some(&InnodbPageFormat))
     }
 
     async fn lost_pages(
@@ -183,8 +189,8 @@ impl InstanceEngine for MysqlEngine {
         &self,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        _scan: Option<LogScanResult>,
-    ) -> Result<Option<LogEnd>, ReconcileError> {
+        _scan: Option<RecoverableLogEnd>,
+    ) -> Result<Option<LogEndPosition>, ReconcileError> {
         let Some(primary) = &assignment.instance().topology.primary else {
             return Ok(None);
         };
@@ -197,7 +203,7 @@ impl InstanceEngine for MysqlEngine {
             earlier.into_iter().chain([id_at(epoch)]),
             member.mysql_paths()?.data(),
         );
-        Ok(Some(LogEnd(
+        Ok(Some(LogEndPosition(
             read_log(move || ids.map(|id| last_transaction(&data, id)).sum()).await?,
         )))
     }
@@ -206,7 +212,7 @@ impl InstanceEngine for MysqlEngine {
         &self,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        _scan: Option<LogScanResult>,
+        _scan: Option<RecoverableLogEnd>,
         archived: &ArchivedLogPosition,
     ) -> Result<bool, ReconcileError> {
         let own = assignment.instance().copy_name(&member.host.config.node);
@@ -233,7 +239,7 @@ impl InstanceEngine for MysqlEngine {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         member.seed(assignment, from).await
     }
 
@@ -252,7 +258,7 @@ impl InstanceEngine for MysqlEngine {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         member
             .watch_mysql_stream(assignment, facts, false, true)
             .await
@@ -277,7 +283,7 @@ impl InstanceEngine for MysqlEngine {
         assignment: &MemberAssignment,
         place: &MemberPaths,
         log: &LogToReplay,
-        sums: Option<&mut TableChecksums>,
+        sums: Option<&mut TableChecksumPass>,
     ) -> Result<(), ReconcileError> {
         let folder = place.root().join("binlog");
         let legs = member
@@ -314,7 +320,7 @@ impl InstanceEngine for MysqlEngine {
         member: &LocalMember,
         assignment: &MemberAssignment,
         place: &MemberPaths,
-        sums: &TableChecksums,
+        sums: &TableChecksumPass,
     ) -> Result<ChecksumComparison, ReconcileError> {
         member.prepare_place(place)?;
         let (server, config) = member.aside_mysql(assignment, place)?;
@@ -362,7 +368,7 @@ impl InstanceServer for RunningMysql {
         self: Arc<Self>,
         member: &mut LocalMember,
         assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         member.keep_mysql(assignment, &self).await
     }
 
@@ -371,7 +377,7 @@ impl InstanceServer for RunningMysql {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         member
             .supervise_mysql_follower(assignment, facts, &self)
             .await
@@ -400,8 +406,8 @@ impl InstanceServer for RunningMysql {
         self: Arc<Self>,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        wanted: SnapshotOptions<'_>,
-    ) -> Result<Box<dyn SnapshotDataSource>, SnapshotError> {
+        wanted: SnapshotAttemptInputs<'_>,
+    ) -> Result<Box<dyn SnapshotCopyMethod>, SnapshotError> {
         Ok(Box::new(MysqlSnapshotSource::new(
             member, assignment, self, &wanted,
         )?))

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{
-    FollowerError, FollowerStatus, LOG_HOLE, RunningMysql, SourceSettings, UNREPEATABLE,
+    FollowerError, FollowerSourceSettings, FollowerStatus, LOG_HOLE, RunningMysql, UNREPEATABLE,
     apply_received, apply_rest, differs_from_source, follow, follow_state, forget_delay,
     has_damaged_replication_files, keep_applying, keep_last_log, keep_logs, keep_own_accounts,
     reset_replication, resume_receiving, set_source, undo_unanswered,
@@ -15,12 +15,13 @@ use quorate_mysql::{
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::decide::replication_stream::STREAM_TIMEOUT;
 use quorate_rds::model::{
-    EngineState, EventCategory, InstanceOperation, MemberReport, MemberState, TakeoverReadiness,
+    CopyLifecycleState, EventCategory, MemberReport, QueuedInstanceOperation,
+    ReportedMemberEngineState, TakeoverReadiness,
 };
 use quorate_rds::offerings::EngineProgram;
 
 use crate::assignment::MemberAssignment;
-use crate::log_check::read_log;
+use crate::log_end_comparison::read_log;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 use crate::sync_replication::SyncStandbyTracker;
@@ -71,12 +72,12 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         server: &Arc<RunningMysql>,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         self.note_address(assignment, server.config().await.listen)
             .await?;
         let is_replica = facts.is_replica;
         if is_replica && self.keep_replica_duties(assignment, server).await? {
-            return Ok(ReconcileOutcome::Steady);
+            return Ok(MemberReconcileOutcome::Steady);
         }
         let state = keep_applying(server).await?;
         let is_paused = is_replica && self.keep_pause(assignment, server, state).await?;
@@ -108,7 +109,7 @@ impl LocalMember {
         let remedy = if is_kept { "" } else { "it is copied afresh: " };
         let renewal = renewal.map(|why| format!("{remedy}{why}"));
         self.send_report(MemberReport {
-            engine: EngineState::Following,
+            engine: ReportedMemberEngineState::Following,
             epoch: facts.own.epoch,
             streaming: state.is_some_and(|state| state.streaming),
             lag_bytes: None,
@@ -127,28 +128,28 @@ impl LocalMember {
             .keep_source(assignment, facts, server, is_paused)
             .await?
         {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if !is_replica
             && self
                 .handle_stopped_applier(assignment, server, state)
                 .await?
         {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
-        self.set_state(assignment, MemberState::Running, None)
+        self.set_state(assignment, CopyLifecycleState::Running, None)
             .await?;
         if !is_replica {
             self.apply_mysql_parameters(assignment, server).await?;
         } else if self.maintain_replica(assignment, server).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         keep_own_accounts(server, None).await?;
         // Retain the standby's unarchived binlogs: after a failover, archiving continues from them.
         keep_logs(server, self.log_needed_from(assignment)?).await?;
         if is_paused || is_kept {
             self.stream.started();
-            return Ok(ReconcileOutcome::Steady);
+            return Ok(MemberReconcileOutcome::Steady);
         }
         if let Some(upstream) = facts.upstream.as_ref().filter(|_| differs) {
             return self.seed(assignment, upstream).await;
@@ -242,7 +243,7 @@ impl LocalMember {
         facts: &MemberStepInputs,
         server: &RunningMysql,
         state: Option<FollowerStatus>,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let streaming = state.is_some_and(|state| state.streaming);
         let trouble = state.and_then(|state| state.trouble);
         let is_hopeless = cannot_resume_stream(state);
@@ -278,7 +279,7 @@ impl LocalMember {
         };
         let is_ordered = matches!(
             assignment.instance().order,
-            Some(InstanceOperation::RebootWithFailover | InstanceOperation::HandOver)
+            Some(QueuedInstanceOperation::RebootWithFailover | QueuedInstanceOperation::HandOver)
         );
         let behind_s = state.seconds.filter(|_| !state.caught_up);
         let takeover = self.backlog.poll(behind_s, is_ordered, Instant::now());
@@ -312,8 +313,8 @@ impl LocalMember {
                 .filter(|_| node == own)
         });
         let mut source = match copy {
-            Some(copy) => SourceSettings::of_standby(upstream.address, &copy),
-            None => SourceSettings::new(upstream.address),
+            Some(copy) => FollowerSourceSettings::of_standby(upstream.address, &copy),
+            None => FollowerSourceSettings::new(upstream.address),
         };
         source.delay_s = self.keep_delay(assignment, server).await?;
         if assignment.instance().may_be_delayed() {
@@ -368,13 +369,13 @@ impl LocalMember {
         facts: &MemberStepInputs,
         streaming: bool,
         is_hopeless: bool,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let upstream = facts.upstream.as_ref();
         let (streams, silent_for) = self
             .stream
             .poll(streaming, upstream.is_some(), Instant::now());
         let Some(upstream) = upstream.filter(|_| !streams) else {
-            return Ok(ReconcileOutcome::Steady);
+            return Ok(MemberReconcileOutcome::Steady);
         };
         if is_hopeless
             && silent_for >= STREAM_TIMEOUT
@@ -385,7 +386,7 @@ impl LocalMember {
         {
             return self.seed(assignment, upstream).await;
         }
-        Ok(ReconcileOutcome::Waiting)
+        Ok(MemberReconcileOutcome::Waiting)
     }
 
     /// Promotes a MySQL or MariaDB follower to primary, after it has applied all events that it received.

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use quorate_mysql::{MysqlEnvironment, MysqlInstall, RunningMysql};
 use quorate_rds::offerings::EngineProgram;
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 use crate::version_selection::{choose, polled_at};
 
-impl AgentHost {
+impl NodeAgentContext {
     /// Finds the MySQL or MariaDB installation that can run data of `engine_version`. The result includes its OS user and
     /// supervisor program (guard).
     pub fn mysql(&self, engine_version: &str) -> Result<MysqlEnvironment, ReconcileError> {

@@ -5,12 +5,12 @@ mod delayed_replica;
 mod engine;
 mod follower;
 mod installs;
-mod instance;
+mod member_operations;
 mod replica_local_data;
 mod replica_seed;
 mod snapshot;
-mod standby;
-mod table_versions;
+mod standby_monitor;
+mod table_version_check;
 mod temporary_server;
 
 pub(super) use binlog_mirror::{BinlogMirrorTasks, route};

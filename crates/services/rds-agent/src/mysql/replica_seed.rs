@@ -1,15 +1,15 @@
 //! The initial data (seed) of a MySQL or MariaDB follower: a snapshot that its source's agent puts into the archive for it.
 
 use quorate_base::UnixMillis;
-use quorate_control::{ReconcileOutcome, Txn, retry};
+use quorate_control::{MemberReconcileOutcome, Txn, retry};
 use quorate_engines::{MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{MysqlPaths, apply_received, number_log_apart};
 use quorate_rds::decide::member::UpstreamPrimary;
-use quorate_rds::model::{InstanceRestore, Snapshot, SnapshotStatus, resource_id};
+use quorate_rds::model::{InstanceRestoreSource, Snapshot, SnapshotStatus, resource_id};
 use quorate_rds::offerings::major_of;
 
 use crate::assignment::MemberAssignment;
-use crate::data_disposal::FRESH_COPY;
+use crate::disposal_reasons::FRESH_COPY;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
@@ -20,10 +20,10 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let source = match (&assignment.source, &assignment.instance().source) {
             (Some(source), Some(id)) => (id.as_str(), source),
-            (None, Some(_)) => return Ok(ReconcileOutcome::Waiting),
+            (None, Some(_)) => return Ok(MemberReconcileOutcome::Waiting),
             (_, None) => (assignment.id(), assignment.instance()),
         };
         let own = &assignment.instance().settings;
@@ -45,7 +45,7 @@ impl LocalMember {
                 ..Snapshot::of(name, source, resource, UnixMillis::now())
             };
             catalog.commit(Txn::new().insert(&id, &seed)).await?;
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         };
         match (stored.record.status, &stored.record.object) {
             (SnapshotStatus::Available, Some(_))
@@ -59,10 +59,10 @@ impl LocalMember {
                 if let Some(server) = self.host.mysql_server(&self.resource_id) {
                     apply_received(&server).await?;
                 }
-                Ok(ReconcileOutcome::Waiting)
+                Ok(MemberReconcileOutcome::Waiting)
             }
             (SnapshotStatus::Available, Some(object)) => {
-                let restore = InstanceRestore {
+                let restore = InstanceRestoreSource {
                     snapshot: id.clone(),
                     object: object.clone(),
                     log: None,
@@ -71,7 +71,7 @@ impl LocalMember {
                 self.install_seed(assignment, from, &restore, replaces)
                     .await?;
                 self.end_seed(&id).await?;
-                Ok(ReconcileOutcome::Done)
+                Ok(MemberReconcileOutcome::Done)
             }
             (SnapshotStatus::Failed, _) => {
                 // Delete the failed snapshot that was to supply this follower's initial data, so that its source takes a new one.
@@ -81,7 +81,7 @@ impl LocalMember {
                     source.0
                 )))
             }
-            _ => Ok(ReconcileOutcome::Waiting),
+            _ => Ok(MemberReconcileOutcome::Waiting),
         }
     }
 
@@ -98,7 +98,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-        seed: &InstanceRestore,
+        seed: &InstanceRestoreSource,
         replaces: bool,
     ) -> Result<(), ReconcileError> {
         self.prepare_folder()?;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, truncate_gradually};
-use quorate_integrity::{InnodbPages, Scrubber};
-use quorate_mysql::{CopyDestination, CopyPauseMode, RunningMysql, admin_password};
+use quorate_integrity::{InnodbPageFormat, PageScrubPass};
+use quorate_mysql::{CopyPauseMode, DataCopyTargetServer, RunningMysql, admin_password};
 use quorate_rds::model::SnapshotObject;
 use quorate_rds::snapshot_packs::SnapshotPacker;
 use tokio::task::spawn_blocking;
@@ -16,12 +16,12 @@ use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
 use crate::snapshot::{SnapshotError, is_last_attempt, not_set_up};
 use crate::snapshot_attempt::{
-    SnapshotAttempt, SnapshotDataSource, SnapshotOptions, UploadedSnapshot,
+    SnapshotAttempt, SnapshotAttemptInputs, SnapshotCopyMethod, UploadedSnapshot,
 };
 
 pub(super) struct MysqlSnapshotSource {
     server: Arc<RunningMysql>,
-    to: CopyDestination,
+    to: DataCopyTargetServer,
     /// The handle that pauses the server while a snapshot copies its data. None for a MariaDB whose tablespaces stream straight
     /// into the archive.
     pausing: Option<CopyPauseMode>,
@@ -32,13 +32,13 @@ impl MysqlSnapshotSource {
         member: &LocalMember,
         assignment: &MemberAssignment,
         server: Arc<RunningMysql>,
-        wanted: &SnapshotOptions<'_>,
+        wanted: &SnapshotAttemptInputs<'_>,
     ) -> Result<MysqlSnapshotSource, SnapshotError> {
         member.prepare_place(wanted.place)?;
         let (aside, config) = member
             .aside_mysql(assignment, wanted.place)
             .map_err(not_set_up)?;
-        let to = CopyDestination {
+        let to = DataCopyTargetServer {
             server: aside,
             config,
             admin_password: admin_password(),
@@ -58,7 +58,7 @@ impl MysqlSnapshotSource {
 }
 
 #[async_trait]
-impl SnapshotDataSource for MysqlSnapshotSource {
+impl SnapshotCopyMethod for MysqlSnapshotSource {
     async fn take(
         self: Box<Self>,
         attempt: &SnapshotAttempt,
@@ -86,8 +86,8 @@ impl SnapshotDataSource for MysqlSnapshotSource {
 
 /// Fails if a copy has a bad page. Only mariadb-backup checks that itself. Blocks.
 fn verify_pages(data: &Path) -> Result<(), EngineError> {
-    let scrubber = Scrubber {
-        format: &InnodbPages,
+    let scrubber = PageScrubPass {
+        format: &InnodbPageFormat,
         data,
         bytes_per_s: u64::MAX,
         is_cancelled: &|| false,
@@ -107,7 +107,7 @@ impl SnapshotAttempt {
     async fn store_stream(
         &self,
         server: &RunningMysql,
-        to: CopyDestination,
+        to: DataCopyTargetServer,
     ) -> Result<SnapshotObject, SnapshotError> {
         let (copying, stream) = server.stream_copy(to)?;
         let copied = async { Ok(copying.await.map(|()| UnixMillis::now())?) };

@@ -6,7 +6,7 @@ use quorate_postgres::{RunningPostgres, holds_replay_back, scan_wal};
 use quorate_rds::model::{Instance, TopologyRole};
 
 use crate::assignment::MemberAssignment;
-use crate::log_check::read_log;
+use crate::log_end_comparison::read_log;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 

@@ -5,56 +5,58 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use quorate_backup::LogFileSeries;
-use quorate_control::ReconcileOutcome;
+use quorate_backup::ArchivedLogRun;
+use quorate_control::MemberReconcileOutcome;
 use quorate_engines::smoke_test::SmokeTestEnvironment;
 use quorate_engines::{
-    ArchivedLogPosition, ChecksumComparison, DataState, EngineAccount, EngineError, MemberPaths,
-    SettingInfo, TableChecksums, TimelineWalPosition, UpgradeTool,
+    ArchivedLogPosition, ChecksumComparison, DataFolderState, EngineError, EngineOsAccount,
+    EngineParameterInfo, MemberPaths, TableChecksumPass, TimelineWalPosition, UpgradeTool,
 };
-use quorate_integrity::{BadPage, ExtentCheckDepth, LogScanResult, PageFormat, PostgresPages};
+use quorate_integrity::{
+    BadPage, ExtentCheckDepth, PageFormat, PostgresPageFormat, RecoverableLogEnd,
+};
 use quorate_postgres::{
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, describe_postgres,
     renew_roles, scan_wal, waits_from_start,
 };
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
-use quorate_rds::model::{LogOffset, LogToReplay, MajorUpgrade, Snapshot};
+use quorate_rds::model::{ArchivedLogOffset, LogToReplay, MajorUpgrade, Snapshot};
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
-use crate::engine::{InstanceEngine, InstanceServer};
+use crate::dependencies::NodeAgentContext;
 use crate::engine_start::{EngineStartOptions, START_TIMEOUT};
-use crate::log_check::{LogEnd, read_log};
+use crate::engine_traits::{InstanceEngine, InstanceServer};
 use crate::log_download::RestoreLogFolder;
+use crate::log_end_comparison::{LogEndPosition, read_log};
 use crate::member_state::{LocalMember, RunningEngine};
 use crate::postgres::primary::keep_slots;
 use crate::postgres::snapshot::PostgresSnapshotSource;
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::{SnapshotError, is_last_attempt};
-use crate::snapshot_attempt::{SnapshotDataSource, SnapshotOptions};
+use crate::snapshot_attempt::{SnapshotAttemptInputs, SnapshotCopyMethod};
 
 pub(crate) struct PostgresEngine;
 
 #[async_trait]
 impl InstanceEngine for PostgresEngine {
     fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError> {
-        Ok(member.paths.data_state() == DataState::Whole)
+        Ok(member.paths.data_state() == DataFolderState::Whole)
     }
 
     fn data_bytes(
         &self,
         paths: &MemberPaths,
-        _account: &EngineAccount,
+        _account: &EngineOsAccount,
     ) -> Result<u64, EngineError> {
         paths.data_bytes()
     }
 
     async fn describe(
         &self,
-        host: &AgentHost,
+        host: &NodeAgentContext,
         bench: &SmokeTestEnvironment,
         version: &str,
-    ) -> Result<Vec<SettingInfo>, String> {
+    ) -> Result<Vec<EngineParameterInfo>, String> {
         let found = host.postgres(version).map_err(|error| error.to_string())?;
         describe_postgres(bench, &found.install)
             .await
@@ -85,7 +87,7 @@ impl InstanceEngine for PostgresEngine {
         &self,
         member: &LocalMember,
         assignment: &MemberAssignment,
-    ) -> Result<Option<LogScanResult>, ReconcileError> {
+    ) -> Result<Option<RecoverableLogEnd>, ReconcileError> {
         let control = member.tools(assignment)?.controldata().await?;
         let data = member.paths.data();
         read_log(move || scan_wal(&data, &control, control.redo)).await
@@ -128,7 +130,7 @@ impl InstanceEngine for PostgresEngine {
         &self,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        archived: &[LogFileSeries<LogOffset>],
+        archived: &[ArchivedLogRun<ArchivedLogOffset>],
         from: u64,
     ) -> Result<bool, ReconcileError> {
         member.mend_wal(assignment, archived, from).await
@@ -140,7 +142,7 @@ impl InstanceEngine for PostgresEngine {
         assignment: &MemberAssignment,
     ) -> Result<Option<&'static dyn PageFormat>, ReconcileError> {
         let control = member.tools(assignment)?.controldata().await?;
-        Ok(control.has_checksums.then_some(&PostgresPages))
+        Ok(control.has_checksums.then_some(&PostgresPageFormat))
     }
 
     async fn lost_pages(
@@ -193,13 +195,13 @@ impl InstanceEngine for PostgresEngine {
         &self,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        scan: Option<LogScanResult>,
-    ) -> Result<Option<LogEnd>, ReconcileError> {
+        scan: Option<RecoverableLogEnd>,
+    ) -> Result<Option<LogEndPosition>, ReconcileError> {
         Ok(match scan {
-            Some(scan) => Some(LogEnd(scan.end)),
+            Some(scan) => Some(LogEndPosition(scan.end)),
             None => wal_end(member, assignment)
                 .await?
-                .map(|end| LogEnd(end.position.0)),
+                .map(|end| LogEndPosition(end.position.0)),
         })
     }
 
@@ -207,7 +209,7 @@ impl InstanceEngine for PostgresEngine {
         &self,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        scan: Option<LogScanResult>,
+        scan: Option<RecoverableLogEnd>,
         archived: &ArchivedLogPosition,
     ) -> Result<bool, ReconcileError> {
         let ArchivedLogPosition::Postgres(archived) = archived else {
@@ -235,7 +237,7 @@ impl InstanceEngine for PostgresEngine {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         member.copy_from(assignment, from).await
     }
 
@@ -254,7 +256,7 @@ impl InstanceEngine for PostgresEngine {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         member.watch_stream(assignment, facts, false).await
     }
 
@@ -274,7 +276,7 @@ impl InstanceEngine for PostgresEngine {
         assignment: &MemberAssignment,
         place: &MemberPaths,
         log: &LogToReplay,
-        sums: Option<&mut TableChecksums>,
+        sums: Option<&mut TableChecksumPass>,
     ) -> Result<(), ReconcileError> {
         let folder = place.data().join("pg_wal");
         let laid = member
@@ -306,7 +308,7 @@ impl InstanceEngine for PostgresEngine {
         member: &LocalMember,
         assignment: &MemberAssignment,
         place: &MemberPaths,
-        sums: &TableChecksums,
+        sums: &TableChecksumPass,
     ) -> Result<ChecksumComparison, ReconcileError> {
         member.prepare_place(place)?;
         let (server, config, _) = member.temporary_postgres(assignment, place).await?;
@@ -357,7 +359,7 @@ impl InstanceServer for RunningPostgres {
         self: Arc<Self>,
         member: &mut LocalMember,
         assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         member.keep_postgres(assignment, &self).await
     }
 
@@ -366,7 +368,7 @@ impl InstanceServer for RunningPostgres {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         member
             .supervise_postgres_follower(assignment, facts, &self)
             .await
@@ -393,8 +395,8 @@ impl InstanceServer for RunningPostgres {
         self: Arc<Self>,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        wanted: SnapshotOptions<'_>,
-    ) -> Result<Box<dyn SnapshotDataSource>, SnapshotError> {
+        wanted: SnapshotAttemptInputs<'_>,
+    ) -> Result<Box<dyn SnapshotCopyMethod>, SnapshotError> {
         Ok(Box::new(
             PostgresSnapshotSource::new(member, assignment, &self, wanted).await?,
         ))

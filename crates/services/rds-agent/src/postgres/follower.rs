@@ -4,19 +4,23 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_engines::{EngineError, MemberRole, StopMode, WalPosition};
 use quorate_integrity::ExtentCheckDepth;
-use quorate_postgres::{RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover, scan_wal};
+use quorate_postgres::{
+    RewindOutcome, RunningPostgres, SlotTakeover, StandbyWalRetention, scan_wal,
+};
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::decide::replication_stream::{
-    RecopyState, ReplicationStreamInputs, ReplicationStreamStep, decide_stream,
+    RecopyInputs, RecopyState, RecopyStep, decide_stream,
 };
-use quorate_rds::model::{EngineState, MemberReport, MemberState, TakeoverReadiness, TopologyRole};
+use quorate_rds::model::{
+    CopyLifecycleState, MemberReport, ReportedMemberEngineState, TakeoverReadiness, TopologyRole,
+};
 use tokio::net::TcpStream;
 
 use crate::assignment::MemberAssignment;
-use crate::log_check::read_log;
+use crate::log_end_comparison::read_log;
 use crate::member_state::LocalMember;
 use crate::postgres::RecopyBackoff;
 use crate::postgres::logical_slots::restore_logical_slots;
@@ -31,7 +35,7 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         server: &Arc<RunningPostgres>,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         self.note_address(assignment, server.config().await.listen)
             .await?;
         let lag = server.follower_lag().await?;
@@ -39,7 +43,7 @@ impl LocalMember {
         self.watch_data(assignment).await;
         self.storage_full = self.follower_lacks_space(facts);
         self.send_report(MemberReport {
-            engine: EngineState::Following,
+            engine: ReportedMemberEngineState::Following,
             epoch: facts.own.epoch,
             streaming,
             lag_bytes: lag.map(|lag| lag.bytes),
@@ -57,18 +61,18 @@ impl LocalMember {
         if let Some(upstream) = &facts.upstream
             && self.keep_upstream(assignment, server, upstream).await?
         {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         if lag.is_some_and(|lag| lag.paused) && self.has_lower_limits(assignment, server).await? {
             if self.awaits_proxies(assignment).await? {
-                return Ok(ReconcileOutcome::Waiting);
+                return Ok(MemberReconcileOutcome::Waiting);
             }
             tracing::info!(instance = %assignment.id(), "the primary has higher limits than its follower: the follower restarts");
             self.restart(None).await?;
             self.release_proxies(assignment).await?;
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
-        self.set_state(assignment, MemberState::Running, None)
+        self.set_state(assignment, CopyLifecycleState::Running, None)
             .await?;
         let is_replica = assignment
             .instance()
@@ -79,7 +83,7 @@ impl LocalMember {
             self.note_pause(assignment, lag.is_some_and(|lag| lag.paused))
                 .await?;
             if self.keep_replica(assignment, server).await? {
-                return Ok(ReconcileOutcome::Done);
+                return Ok(MemberReconcileOutcome::Done);
             }
             keep_slots(&*server.admin().await?, &self.wanted_slots(assignment)).await?;
             self.keep_archiving(assignment)?;
@@ -92,7 +96,7 @@ impl LocalMember {
         } else {
             self.retain_for_logical_slots(assignment, server).await;
             if self.keep_standby_parameters(assignment, server).await? {
-                return Ok(ReconcileOutcome::Done);
+                return Ok(MemberReconcileOutcome::Done);
             }
         }
         // Count delayed or paused replay as streaming: PostgreSQL requests a new WAL stream only after it has replayed the WAL that it has.
@@ -162,7 +166,7 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         streaming: bool,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let upstream = facts.upstream.as_ref();
         let now = Instant::now();
         let (streams, silent_for) = self.stream.poll(streaming, upstream.is_some(), now);
@@ -176,39 +180,37 @@ impl LocalMember {
                 RecopyState::None
             }
         };
-        let step = decide_stream(ReplicationStreamInputs {
+        let step = decide_stream(RecopyInputs {
             streams,
             has_upstream: upstream.is_some(),
             silent_for,
             fresh,
         });
-        let is_kept = step == ReplicationStreamStep::Copy && assignment.may_hold_own_data(facts);
+        let is_kept = step == RecopyStep::Copy && assignment.may_hold_own_data(facts);
         if facts.is_replica {
             let why = "The read replica gets no more log from its source. It is delayed, so it is not copied afresh. Set its delay to 0";
             self.note_broken(assignment, is_kept.then(|| why.to_owned()))
                 .await?;
         }
         match (step, upstream) {
-            (ReplicationStreamStep::Copy, Some(upstream))
-                if !is_kept && !self.tries.is_backing_off() =>
-            {
+            (RecopyStep::Copy, Some(upstream)) if !is_kept && !self.tries.is_backing_off() => {
                 tracing::warn!(instance = %assignment.id(), "the follower receives no stream: a fresh copy is made beside the current one");
                 let version = &assignment.instance().settings.engine_version;
                 if let Err(e) = self.begin_fresh(assignment, upstream, version) {
                     self.note_no_copy(assignment, &e);
                 }
             }
-            (ReplicationStreamStep::Discard, _) => self.discard_fresh()?,
-            (ReplicationStreamStep::Take, _) => {
+            (RecopyStep::Discard, _) => self.discard_fresh()?,
+            (RecopyStep::Take, _) => {
                 self.take_fresh(assignment).await?;
-                return Ok(ReconcileOutcome::Done);
+                return Ok(MemberReconcileOutcome::Done);
             }
             _ => {}
         }
         Ok(if streams || upstream.is_none() {
-            ReconcileOutcome::Steady
+            MemberReconcileOutcome::Steady
         } else {
-            ReconcileOutcome::Waiting
+            MemberReconcileOutcome::Waiting
         })
     }
 
@@ -224,7 +226,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         self.report_building(assignment).await?;
         let fresh = match self.fresh_copy(Some(&from.lineage)).await {
             // An unreachable source is no failure of this instance: the copy is retried when the source is back.
@@ -241,10 +243,10 @@ impl LocalMember {
             RecopyState::Growing => {}
             RecopyState::Whole => {
                 self.take_fresh(assignment).await?;
-                return Ok(ReconcileOutcome::Done);
+                return Ok(MemberReconcileOutcome::Done);
             }
         }
-        Ok(ReconcileOutcome::Waiting)
+        Ok(MemberReconcileOutcome::Waiting)
     }
 
     pub(crate) async fn rewind_to(
@@ -253,9 +255,9 @@ impl LocalMember {
         facts: &MemberStepInputs,
         to: &UpstreamPrimary,
     ) -> Result<(), ReconcileError> {
-        self.report_state(EngineState::Building, facts, None);
+        self.report_state(ReportedMemberEngineState::Building, facts, None);
         self.end_engine(StopMode::Fast).await;
-        self.set_state(assignment, MemberState::Building, None)
+        self.set_state(assignment, CopyLifecycleState::Building, None)
             .await?;
         self.prepare_folder()?;
         let upstream = self.upstream(assignment.instance(), to);
@@ -359,7 +361,7 @@ impl LocalMember {
         let Some(engine) = self.engine.as_mut() else {
             return Ok(());
         };
-        engine.slot_retention = SlotRetention::default();
+        engine.slot_retention = StandbyWalRetention::default();
         let slots = SlotTakeover::prepare(server).await;
         server.promote(PROMOTE_TIMEOUT).await?;
         restore_logical_slots(&self.host, assignment, server, slots).await?;

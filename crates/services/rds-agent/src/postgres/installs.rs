@@ -3,11 +3,11 @@
 use quorate_postgres::PostgresEnvironment;
 use quorate_rds::offerings::EngineProgram;
 
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 use crate::version_selection::{choose, polled_at};
 
-impl AgentHost {
+impl NodeAgentContext {
     /// The PostgreSQL installation that can run this version's data, with its OS user and supervisor program (guard).
     pub fn postgres(&self, engine_version: &str) -> Result<PostgresEnvironment, ReconcileError> {
         let installs = self.installs();

@@ -8,7 +8,7 @@ use quorate_postgres::{LostSlot, RunningPostgres, SlotTakeover, SlotTakeoverOutc
 use quorate_rds::model::{EventCategory, Instance};
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
@@ -58,7 +58,7 @@ impl LocalMember {
 
 /// Gives a promoted server the former primary's logical replication slots, and names those that are lost in events.
 pub(super) async fn restore_logical_slots(
-    host: &AgentHost,
+    host: &NodeAgentContext,
     assignment: &MemberAssignment,
     server: &RunningPostgres,
     takeover: SlotTakeover,

@@ -11,12 +11,14 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use quorate_base::NodeId;
 use quorate_engines::{EngineError, blocking};
-use quorate_integrity::{BAD_PAGES_MAX, BadPage, Checkpoint, FileVersions, logged_files};
+use quorate_integrity::{
+    BAD_PAGES_MAX, BadPage, FilePageVersions, PostgresCheckpoint, logged_files,
+};
 use quorate_postgres::RunningPostgres;
-use quorate_region::transport::{RpcPeer, RpcRouter};
+use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
 use crate::assignment::MemberAssignment;
-use crate::dependencies::AgentHost;
+use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
@@ -42,22 +44,25 @@ struct PageVersionsRequest {
     bytes_per_s: u64,
 }
 
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
+pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let host = host.clone();
-    router.on(METHOD, move |_: RpcPeer, question: PageVersionsRequest| {
-        let host = host.clone();
-        async move {
-            answer(&host, question)
-                .await
-                .map_err(|error| error.to_string())
-        }
-    });
+    router.on(
+        METHOD,
+        move |_: AuthenticatedRpcCaller, question: PageVersionsRequest| {
+            let host = host.clone();
+            async move {
+                answer(&host, question)
+                    .await
+                    .map_err(|error| error.to_string())
+            }
+        },
+    );
 }
 
 async fn answer(
-    host: &Arc<AgentHost>,
+    host: &Arc<NodeAgentContext>,
     question: PageVersionsRequest,
-) -> Result<Vec<FileVersions>, ReconcileError> {
+) -> Result<Vec<FilePageVersions>, ReconcileError> {
     let deadline = Instant::now() + REPLAY_WAIT;
     while host.applied_wal(&question.resource_id).await? < question.applied {
         if Instant::now() >= deadline {
@@ -98,9 +103,9 @@ async fn read_versions(
     data: &Path,
     file: &Path,
     bytes_per_s: u64,
-) -> Result<FileVersions, EngineError> {
+) -> Result<FilePageVersions, EngineError> {
     let (data, file, began) = (data.to_owned(), file.to_owned(), Instant::now());
-    let versions = blocking(move || FileVersions::read(&data, &file))
+    let versions = blocking(move || FilePageVersions::read(&data, &file))
         .await
         .map_err(unreadable)?;
     let due = Duration::from_secs_f64(versions.bytes() as f64 / bytes_per_s as f64);
@@ -114,7 +119,7 @@ fn unreadable(error: io::Error) -> EngineError {
     EngineError::io("read the versions of the pages")(error)
 }
 
-impl AgentHost {
+impl NodeAgentContext {
     pub(crate) fn postgres_server(
         &self,
         resource_id: &str,
@@ -133,11 +138,11 @@ impl AgentHost {
 }
 
 /// One comparison of a member's files with another copy's.
-struct PageComparison<'a> {
+struct PageVersionComparison<'a> {
     member: &'a LocalMember,
     node: NodeId,
     resource_id: String,
-    checkpoint: Checkpoint,
+    checkpoint: PostgresCheckpoint,
     bytes_per_s: u64,
 }
 
@@ -153,11 +158,11 @@ impl LocalMember {
             return Ok(Vec::new());
         };
         let control = self.tools(assignment)?.controldata().await?;
-        let comparison = PageComparison {
+        let comparison = PageVersionComparison {
             member: self,
             node,
             resource_id,
-            checkpoint: Checkpoint {
+            checkpoint: PostgresCheckpoint {
                 redo: control.redo.0,
                 oldest_running: control.oldest_running,
             },
@@ -182,13 +187,13 @@ impl LocalMember {
     }
 }
 
-impl PageComparison<'_> {
+impl PageVersionComparison<'_> {
     async fn ask(
         &self,
         after: PathBuf,
         only: Option<Vec<PathBuf>>,
         applied: u64,
-    ) -> Result<Vec<FileVersions>, ReconcileError> {
+    ) -> Result<Vec<FilePageVersions>, ReconcileError> {
         let question = PageVersionsRequest {
             resource_id: self.resource_id.clone(),
             after,
@@ -203,7 +208,10 @@ impl PageComparison<'_> {
     }
 
     /// Compares files again once the other copy has replayed all that this one did to them, as a drop or a truncation.
-    async fn confirm(&self, suspects: Vec<FileVersions>) -> Result<Vec<BadPage>, ReconcileError> {
+    async fn confirm(
+        &self,
+        suspects: Vec<FilePageVersions>,
+    ) -> Result<Vec<BadPage>, ReconcileError> {
         if suspects.is_empty() {
             return Ok(Vec::new());
         }

@@ -4,21 +4,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_engines::WalPosition;
 use quorate_postgres::{
-    ARCHIVE_SLOT, BootstrapSettings, ReplicationPeer, RunningPostgres, bootstrap, create_slot,
-    drop_slot, end_writes_before, keep_password_users, replication_peers, server_state,
-    server_time, slots, unreplicated,
+    ARCHIVE_SLOT, PgStatReplicationRow, PostgresInitialRoles, RunningPostgres, bootstrap,
+    create_slot, drop_slot, end_writes_before, keep_password_users, replication_peers,
+    server_state, server_time, slots, unreplicated,
 };
 use quorate_rds::decide::sync_replication::CAUGHT_UP_BYTES;
+use quorate_rds::desired_parameters::host_memory_bytes;
 use quorate_rds::model::TopologyRole;
-use quorate_rds::model::{EventCategory, InstanceOperation};
-use quorate_rds::parameters::host_memory_bytes;
+use quorate_rds::model::{EventCategory, QueuedInstanceOperation};
 
-use crate::archiver::is_archived;
 use crate::assignment::MemberAssignment;
 use crate::engine_config::{replica_slot, standby_slot};
+use crate::log_archiver::is_archived;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 use crate::sync_replication::{StandbyIncarnation, StandbyObservation};
@@ -29,7 +29,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         server: &Arc<RunningPostgres>,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let admin = server.admin().await?;
         keep_slots(&admin, &self.wanted_slots(assignment)).await?;
         self.record_logical_slots(assignment, server).await;
@@ -40,7 +40,7 @@ impl LocalMember {
         self.storage_full = self.data.is_disk_full;
         self.report_as_primary(assignment);
         if self.renews_in_place(assignment, server).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         let state = server_state(&admin).await?;
         let peers = replication_peers(&admin).await?;
@@ -48,19 +48,19 @@ impl LocalMember {
             .keep_postgres_in_step(assignment, &peers, state.position())
             .await?
         {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         let reported = self.data_report().reads_only;
         if self.keep_parameters(assignment, server).await?
             || self.data_report().reads_only != reported
         {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
         self.end_postgres_writes(&admin).await?;
         if self.keep_password(assignment, server.as_ref()).await? {
-            return Ok(ReconcileOutcome::Done);
+            return Ok(MemberReconcileOutcome::Done);
         }
-        Ok(ReconcileOutcome::Steady)
+        Ok(MemberReconcileOutcome::Steady)
     }
 
     /// Applies a new class or version by an in-place restart, if a switchover would lose unreplicated state. Returns whether it
@@ -72,7 +72,7 @@ impl LocalMember {
         assignment: &MemberAssignment,
         server: &RunningPostgres,
     ) -> Result<bool, ReconcileError> {
-        if assignment.instance().order != Some(InstanceOperation::HandOver) {
+        if assignment.instance().order != Some(QueuedInstanceOperation::HandOver) {
             return Ok(false);
         }
         let Some(kept) = unreplicated(server).await? else {
@@ -84,8 +84,8 @@ impl LocalMember {
         let event = Some((message.as_str(), EventCategory::Maintenance));
         assignment
             .change(&self.host, event, |instance| {
-                if instance.order == Some(InstanceOperation::HandOver) {
-                    instance.order = Some(InstanceOperation::Reboot);
+                if instance.order == Some(QueuedInstanceOperation::HandOver) {
+                    instance.order = Some(QueuedInstanceOperation::Reboot);
                 }
             })
             .await?;
@@ -99,7 +99,7 @@ impl LocalMember {
         server: &RunningPostgres,
     ) -> Result<(), ReconcileError> {
         let settings = &assignment.instance().settings;
-        let want = BootstrapSettings {
+        let want = PostgresInitialRoles {
             version: self.postgres(assignment)?.install.version(),
             master_user: settings.master_username.clone(),
             master_verifier: settings.master_verifier.expose().to_owned(),
@@ -191,7 +191,7 @@ impl LocalMember {
     pub(crate) async fn keep_postgres_in_step(
         &mut self,
         assignment: &MemberAssignment,
-        peers: &[ReplicationPeer],
+        peers: &[PgStatReplicationRow],
         head: WalPosition,
     ) -> Result<bool, ReconcileError> {
         let standby = StandbyIncarnation::of(&assignment.instance().topology);
@@ -243,7 +243,7 @@ pub(crate) async fn keep_slots(
 impl StandbyObservation {
     /// The standby's state as PostgreSQL reports it. `head` is the end of the primary's WAL.
     fn postgres_standby_status(
-        peer: Option<&ReplicationPeer>,
+        peer: Option<&PgStatReplicationRow>,
         head: WalPosition,
     ) -> StandbyObservation {
         let flushed = peer.and_then(|peer| peer.flush);

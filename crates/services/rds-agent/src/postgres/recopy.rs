@@ -7,14 +7,14 @@ use quorate_base::{Backoff, UnixMillis};
 use quorate_control::HeavyWorkKind;
 use quorate_engines::{EngineError, MemberMarker, MemberPaths, MemberRole, StopMode};
 use quorate_postgres::PostgresTools;
-use quorate_rds::decide::member::{LogLineage, UpstreamPrimary};
+use quorate_rds::decide::member::{FollowedPrimaryId, UpstreamPrimary};
 use quorate_rds::decide::replication_stream::RecopyState;
 use quorate_rds::model::{EventCategory, Instance, TopologyRole};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::assignment::MemberAssignment;
-use crate::data_disposal::FRESH_COPY;
+use crate::disposal_reasons::FRESH_COPY;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
@@ -22,14 +22,14 @@ use crate::reconcile_loop::ReconcileError;
 const RECOPY_BACKOFF: Backoff = Backoff::from_millis(3_000, 60_000);
 
 /// A background base backup that is to replace a follower's data. It is cancelled when dropped.
-pub(crate) struct BackgroundBaseBackup {
-    lineage: LogLineage,
+pub(crate) struct ReplacementBaseBackup {
+    lineage: FollowedPrimaryId,
     paths: MemberPaths,
     task: JoinHandle<Result<(), EngineError>>,
     whole: bool,
 }
 
-impl Drop for BackgroundBaseBackup {
+impl Drop for ReplacementBaseBackup {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -65,7 +65,7 @@ impl LocalMember {
     /// upstream instance and epoch in `lineage`.
     pub(crate) async fn fresh_copy(
         &mut self,
-        lineage: Option<&LogLineage>,
+        lineage: Option<&FollowedPrimaryId>,
     ) -> Result<RecopyState, EngineError> {
         let Some(fresh) = &mut self.fresh else {
             return Ok(RecopyState::None);
@@ -124,7 +124,7 @@ impl LocalMember {
             grown.notify_one();
             made
         });
-        self.fresh = Some(BackgroundBaseBackup {
+        self.fresh = Some(ReplacementBaseBackup {
             lineage: from.lineage.clone(),
             paths,
             task,

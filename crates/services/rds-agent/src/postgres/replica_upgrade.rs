@@ -7,11 +7,11 @@
 //! authoritative. After it, the node needs a copy for that incarnation, and finds the completed one.
 
 use quorate_base::UnixMillis;
-use quorate_control::ReconcileOutcome;
+use quorate_control::MemberReconcileOutcome;
 use quorate_engines::StopMode;
+use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::decide::member::UpstreamPrimary;
 use quorate_rds::decide::replication_stream::RecopyState;
-use quorate_rds::decide::upgrade::can_follow;
 use quorate_rds::model::{EventCategory, TopologyRole};
 
 use crate::assignment::{MemberAssignment, upstream_of};
@@ -34,17 +34,17 @@ impl LocalMember {
     pub(crate) async fn upgrade_replica(
         &mut self,
         assignment: &MemberAssignment,
-    ) -> Result<ReconcileOutcome, ReconcileError> {
+    ) -> Result<MemberReconcileOutcome, ReconcileError> {
         let source = assignment.upgraded_source(TopologyRole::Primary);
         let (Some(source), Some(wanted)) = (source, &assignment.instance().upgrade) else {
-            return Ok(ReconcileOutcome::Waiting);
+            return Ok(MemberReconcileOutcome::Waiting);
         };
         match self.fresh_copy(Some(&source.lineage)).await {
             Ok(RecopyState::Whole) => {
                 // The old data stays valid until the upgrade's catalog transaction commits, and is not needed afterwards.
                 self.end_engine(StopMode::Fast).await;
                 self.declare_replica_upgraded(assignment, &source).await?;
-                return Ok(ReconcileOutcome::Done);
+                return Ok(MemberReconcileOutcome::Done);
             }
             Ok(RecopyState::None) if !self.tries.is_backing_off() => {
                 tracing::info!(instance = %assignment.id(), to = wanted.to, "copying its source, which has another major version");
@@ -55,7 +55,7 @@ impl LocalMember {
             Ok(_) => {}
             Err(e) => self.note_no_copy(assignment, &e.into()),
         }
-        Ok(ReconcileOutcome::Waiting)
+        Ok(MemberReconcileOutcome::Waiting)
     }
 
     /// Commits a replica's major upgrade in the catalog. Does nothing if the replica was promoted meanwhile.

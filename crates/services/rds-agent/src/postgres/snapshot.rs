@@ -9,7 +9,7 @@ use quorate_backup::ReadAhead;
 use quorate_base::UnixMillis;
 use quorate_engines::{BackupPipe, EngineError, WalPosition, data_tarball};
 use quorate_postgres::{
-    PostgresTools, ReplicationPeer, RunningPostgres, UpstreamSettings, replication_peers,
+    PgStatReplicationRow, PostgresTools, RunningPostgres, UpstreamSettings, replication_peers,
 };
 use quorate_rds::model::{ArchivedLogPosition, SnapshotObject};
 use quorate_rds::snapshot_packs::SnapshotPacker;
@@ -20,7 +20,8 @@ use crate::engine_config::application_name;
 use crate::member_state::LocalMember;
 use crate::snapshot::{SnapshotError, not_set_up};
 use crate::snapshot_attempt::{
-    PACKED, SnapshotAttempt, SnapshotDataSource, SnapshotFormat, SnapshotOptions, UploadedSnapshot,
+    PACKED, SnapshotAttempt, SnapshotAttemptInputs, SnapshotCopyMethod, SnapshotFormat,
+    UploadedSnapshot,
 };
 
 pub(super) struct PostgresSnapshotSource {
@@ -37,7 +38,7 @@ impl PostgresSnapshotSource {
         member: &LocalMember,
         assignment: &MemberAssignment,
         server: &RunningPostgres,
-        wanted: SnapshotOptions<'_>,
+        wanted: SnapshotAttemptInputs<'_>,
     ) -> Result<PostgresSnapshotSource, SnapshotError> {
         let standby = match wanted.snapshot.failures {
             0 if !wanted.is_last => {
@@ -72,7 +73,7 @@ impl PostgresSnapshotSource {
 }
 
 #[async_trait]
-impl SnapshotDataSource for PostgresSnapshotSource {
+impl SnapshotCopyMethod for PostgresSnapshotSource {
     async fn take(
         self: Box<Self>,
         attempt: &SnapshotAttempt,
@@ -136,7 +137,8 @@ async fn copied_standby(
     };
     let peers = replication_peers(&*server.admin().await?).await?;
     let name = application_name(node);
-    let has_applied =
-        |peer: &ReplicationPeer| peer.application_name == name && peer.replay >= Some(archived);
+    let has_applied = |peer: &PgStatReplicationRow| {
+        peer.application_name == name && peer.replay >= Some(archived)
+    };
     Ok((peers.iter().any(has_applied) && member.seems_intact_on(node).await).then_some(address))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_postgres::{PostgresEnvironment, PostgresServer, PostgresTools};
-use quorate_rds::parameters::host_memory_bytes;
+use quorate_rds::desired_parameters::host_memory_bytes;
 
 use crate::assignment::MemberAssignment;
 use crate::engine_start::{EngineStartOptions, START_TIMEOUT, limits};
@@ -12,7 +12,7 @@ use crate::lease_fencing::deadline;
 use crate::member_state::{LocalMember, RunningEngine};
 use crate::primary::try_update_internal_objects;
 use crate::reconcile_loop::ReconcileError;
-use crate::version_selection::RunningVersion;
+use crate::version_selection::RecordedVersionCorrection;
 
 impl LocalMember {
     pub(crate) async fn launch_postgres(
@@ -42,7 +42,7 @@ impl LocalMember {
         self.data.restrict(&mut config.parameters);
         let recorded = &instance.settings.engine_version;
         let host = self.host.postgres_now(recorded).await?;
-        let version = RunningVersion::new(recorded, &host.install.version().to_string());
+        let version = RecordedVersionCorrection::new(recorded, &host.install.version().to_string());
         let server = PostgresServer::new(host, self.paths.clone(), limits(instance));
         let lease = &self.host.lease;
         let until = start.fenced.then(|| deadline(*lease.watch().borrow()));

@@ -1,10 +1,10 @@
 //! Servers of PostgreSQL that no client reaches, for restores and upgrades.
 
 use quorate_engines::MemberPaths;
-use quorate_engines::logins::TokenLoginMode;
+use quorate_engines::token_logins::TokenLoginMode;
 use quorate_postgres::{ControlData, PostgresConfig, PostgresServer, PostgresTools};
+use quorate_rds::desired_parameters::host_memory_bytes;
 use quorate_rds::model::{Instance, MajorUpgrade};
-use quorate_rds::parameters::host_memory_bytes;
 
 use crate::assignment::MemberAssignment;
 use crate::engine_start::limits;

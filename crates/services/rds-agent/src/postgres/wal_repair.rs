@@ -5,10 +5,10 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use quorate_backup::{LogFileSeries, LogPieceRange, LogPieceReader};
-use quorate_engines::{EngineAccount, EngineError, blocking, durable_files};
+use quorate_backup::{ArchivedLogRun, LogPieceReader, LogPieceSourceRange};
+use quorate_engines::{EngineError, EngineOsAccount, blocking, durable_files};
 use quorate_postgres::segment_start;
-use quorate_rds::model::LogOffset;
+use quorate_rds::model::ArchivedLogOffset;
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
@@ -23,7 +23,7 @@ impl LocalMember {
     pub(super) async fn mend_wal(
         &self,
         assignment: &MemberAssignment,
-        archived: &[LogFileSeries<LogOffset>],
+        archived: &[ArchivedLogRun<ArchivedLogOffset>],
         from: u64,
     ) -> Result<bool, ReconcileError> {
         let segment_bytes = self.tools(assignment)?.controldata().await?.segment_bytes;
@@ -68,13 +68,13 @@ impl LocalMember {
     /// Lays the archived WAL down in `scratch`, the newest first, back to the position `from`. Returns its ranges from there on.
     async fn fetch_wal(
         &self,
-        archived: &[LogFileSeries<LogOffset>],
+        archived: &[ArchivedLogRun<ArchivedLogOffset>],
         from: u64,
         segment_bytes: u64,
         scratch: &Path,
-    ) -> Result<Vec<LogPieceRange>, SnapshotError> {
+    ) -> Result<Vec<LogPieceSourceRange>, SnapshotError> {
         let (archive, file) = (self.archive()?, scratch.join("piece"));
-        let names = Vec::from_iter(archived.iter().flat_map(LogFileSeries::names));
+        let names = Vec::from_iter(archived.iter().flat_map(ArchivedLogRun::names));
         let (mut slices, mut is_covered) = (Vec::new(), false);
         for name in names.iter().rev() {
             archive.fetch_file(&name.parse()?, &file, None).await?;
@@ -92,7 +92,7 @@ impl LocalMember {
                     slice.at.max(from.saturating_sub(start.0)),
                     slice.at + slice.bytes,
                 );
-                slices.extend((at < end).then(|| LogPieceRange {
+                slices.extend((at < end).then(|| LogPieceSourceRange {
                     file: slice.file,
                     at,
                     bytes: end - at,
@@ -107,11 +107,11 @@ impl LocalMember {
 }
 
 fn overwrite(
-    slice: &LogPieceRange,
+    slice: &LogPieceSourceRange,
     from: &Path,
     to: &Path,
     segment_bytes: u64,
-    account: &EngineAccount,
+    account: &EngineOsAccount,
 ) -> io::Result<()> {
     let path = to.join(&slice.file);
     let mut source = File::open(from.join(&slice.file))?;

@@ -3,9 +3,9 @@
 use quorate_base::UnixMillis;
 use quorate_control::retry;
 use quorate_rds::blue_green::{
-    BlueGreenDeployment, BlueGreenSide, BlueGreenSideState, BlueGreenStage, GreenSettings,
+    BlueGreenDatabase, BlueGreenDeployment, BlueGreenSideState, BlueGreenStage, GreenSettings,
 };
-use quorate_rds::decide::upgrade::default_group;
+use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::{Instance, id_of_cluster};
 use quorate_rds::offerings::{family_of, find_class, is_minor_upgrade};
 
@@ -68,7 +68,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     describe::reply(context, &describe::find(context, &id).await?)
 }
 
-async fn source(context: &RequestContext<'_>) -> Result<BlueGreenSide> {
+async fn source(context: &RequestContext<'_>) -> Result<BlueGreenDatabase> {
     let arn = context.params.required("Source")?.to_ascii_lowercase();
     if let Some(name) = arn.strip_prefix(&context.arn("db", "")) {
         let found = context
@@ -76,7 +76,7 @@ async fn source(context: &RequestContext<'_>) -> Result<BlueGreenSide> {
             .await?
             .filter(|it| it.record.cluster.is_none());
         return found
-            .map(BlueGreenSide::Instance)
+            .map(BlueGreenDatabase::Instance)
             .ok_or_else(|| RdsError::InstanceNotFound(name.to_owned()));
     }
     let Some(name) = arn.strip_prefix(&context.arn("cluster", "")) else {
@@ -96,25 +96,25 @@ async fn source(context: &RequestContext<'_>) -> Result<BlueGreenSide> {
     context
         .read(name)
         .await?
-        .map(BlueGreenSide::Cluster)
+        .map(BlueGreenDatabase::Cluster)
         .ok_or_else(|| RdsError::ClusterNotFound(name.to_owned()))
 }
 
-fn check_source(context: &RequestContext<'_>, blue: &BlueGreenSide) -> Result<()> {
+fn check_source(context: &RequestContext<'_>, blue: &BlueGreenDatabase) -> Result<()> {
     let view = context.catalog().view();
     let name = blue.name();
     let [unsupported, unavailable]: [fn(String) -> RdsError; 2] = match blue {
-        BlueGreenSide::Instance(_) => [
+        BlueGreenDatabase::Instance(_) => [
             RdsError::SourceDatabaseNotSupported,
             RdsError::InvalidInstanceState,
         ],
-        BlueGreenSide::Cluster(_) => [
+        BlueGreenDatabase::Cluster(_) => [
             RdsError::SourceClusterNotSupported,
             RdsError::InvalidClusterState,
         ],
     };
     if !blue.is_settled()
-        || matches!(blue, BlueGreenSide::Cluster(it) if it.record.writer.is_none())
+        || matches!(blue, BlueGreenDatabase::Cluster(it) if it.record.writer.is_none())
     {
         return Err(unavailable(format!(
             "{name} must be available, and have a writer."
@@ -124,7 +124,7 @@ fn check_source(context: &RequestContext<'_>, blue: &BlueGreenSide) -> Result<()
         "is a read replica"
     } else if blue.has_other_followers(view)? {
         "has cascading replicas, replica clusters or followers in other regions, or is in a global cluster"
-    } else if matches!(blue, BlueGreenSide::Instance(it) if it.record.settings.backup_retention_days == 0)
+    } else if matches!(blue, BlueGreenDatabase::Instance(it) if it.record.settings.backup_retention_days == 0)
     {
         "has no automated backups"
     } else if name.len() > NAME_CHARS_MAX
@@ -139,7 +139,7 @@ fn check_source(context: &RequestContext<'_>, blue: &BlueGreenSide) -> Result<()
     )))
 }
 
-async fn target(context: &RequestContext<'_>, blue: &BlueGreenSide) -> Result<GreenSettings> {
+async fn target(context: &RequestContext<'_>, blue: &BlueGreenDatabase) -> Result<GreenSettings> {
     let (params, (engine, current, reported)) = (&context.params, blue.engine());
     let later = restore_upgrade::later_version(
         context,
@@ -151,12 +151,12 @@ async fn target(context: &RequestContext<'_>, blue: &BlueGreenSide) -> Result<Gr
     let (version, version_asked) =
         later.map_or((current.to_owned(), None), |it| (it.version, it.reported));
     let (class, own_group, cluster_group) = match blue {
-        BlueGreenSide::Instance(it) => (
+        BlueGreenDatabase::Instance(it) => (
             &it.record.settings.class,
             &it.record.settings.parameter_group,
             None,
         ),
-        BlueGreenSide::Cluster(it) => {
+        BlueGreenDatabase::Cluster(it) => {
             let writer = it.record.writer_member().expect("the source was checked");
             (
                 &writer.class,

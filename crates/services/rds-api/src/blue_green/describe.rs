@@ -1,7 +1,7 @@
 //! `DescribeBlueGreenDeployments`, and a deployment's XML element.
 
-use quorate_rds::blue_green::{BlueGreenDeployment, BlueGreenPair, BlueGreenStage};
-use quorate_wire::page::PageRequest;
+use quorate_rds::blue_green::{BlueGreenDeployment, BlueGreenStage, LoadedBlueGreenDeployment};
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
 
@@ -10,12 +10,18 @@ use crate::{RdsError, Reply, RequestContext, Result};
 
 pub(super) const IDENTIFIER: &str = "BlueGreenDeploymentIdentifier";
 
-pub(super) async fn find(context: &RequestContext<'_>, id: &str) -> Result<BlueGreenPair> {
+pub(super) async fn find(
+    context: &RequestContext<'_>,
+    id: &str,
+) -> Result<LoadedBlueGreenDeployment> {
     let stored = context
         .read(&id.to_ascii_lowercase())
         .await?
         .ok_or_else(|| RdsError::DeploymentNotFound(id.to_owned()))?;
-    Ok(BlueGreenPair::read(context.catalog().view(), stored)?)
+    Ok(LoadedBlueGreenDeployment::read(
+        context.catalog().view(),
+        stored,
+    )?)
 }
 
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
@@ -34,7 +40,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     };
     let mut found = Vec::new();
     for stored in all {
-        let pair = BlueGreenPair::read(context.catalog().view(), stored)?;
+        let pair = LoadedBlueGreenDeployment::read(context.catalog().view(), stored)?;
         let [source, target] = arns(context, &pair);
         let passes = filters.pass(|filter, value| match filter {
             "source" => source == value,
@@ -46,16 +52,16 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
             found.push((pair.stored.id.clone(), element(context, "member", &pair)?));
         }
     }
-    Ok(PageRequest::read(&context.params)?
+    Ok(MarkerPageRequest::read(&context.params)?
         .cut(found, |(id, _)| id.clone())
         .into_result("BlueGreenDeployments", |(_, element)| element))
 }
 
-pub(super) fn reply(context: &RequestContext<'_>, pair: &BlueGreenPair) -> Reply {
+pub(super) fn reply(context: &RequestContext<'_>, pair: &LoadedBlueGreenDeployment) -> Reply {
     Ok(vec![element(context, "BlueGreenDeployment", pair)?])
 }
 
-fn arns(context: &RequestContext<'_>, pair: &BlueGreenPair) -> [String; 2] {
+fn arns(context: &RequestContext<'_>, pair: &LoadedBlueGreenDeployment) -> [String; 2] {
     [
         (&pair.blue, &pair.stored.record.blue),
         (&pair.green, &pair.stored.record.green),
@@ -132,7 +138,7 @@ fn tasks(deployment: &BlueGreenDeployment) -> XmlElement {
 fn element(
     context: &RequestContext<'_>,
     tag: &'static str,
-    pair: &BlueGreenPair,
+    pair: &LoadedBlueGreenDeployment,
 ) -> Result<XmlElement> {
     let deployment = &pair.stored.record;
     let ((status, details), [source, target]) =

@@ -2,24 +2,24 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{Endpoint, StoredRecord, Txn};
-use quorate_rds::blue_green::{BlueGreenDeployment, BlueGreenSide, GreenSettings};
+use quorate_rds::blue_green::{BlueGreenDatabase, BlueGreenDeployment, GreenSettings};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMember, ClusterSettings, MemberNameRecord, ReplicationSource,
+    Cluster, ClusterMember, ClusterSettings, MemberIdentifierIndex, ReplicaClusterSource,
 };
 use quorate_rds::clusters::transitions::{self, member_endpoint_id, protocol_of};
-use quorate_rds::model::{ClientAccess, Instance, InstanceSettings, resource_id};
+use quorate_rds::model::{ClientAccessLevel, Instance, InstanceSettings, resource_id};
 
 use crate::clusters::{cluster, restore};
 use crate::instance::{StorageSettings, StorageType, validation};
-use crate::{RequestContext, Result, ports, refused};
+use crate::{RequestContext, Result, endpoint_allocation, refused};
 
 pub(super) async fn insertion(
     context: &RequestContext<'_>,
     deployment: &mut BlueGreenDeployment,
-    blue: &BlueGreenSide,
+    blue: &BlueGreenDatabase,
 ) -> Result<Txn> {
     let mut txn = match blue {
-        BlueGreenSide::Instance(stored) => {
+        BlueGreenDatabase::Instance(stored) => {
             of_instance(
                 context,
                 deployment,
@@ -28,7 +28,7 @@ pub(super) async fn insertion(
             )
             .await?
         }
-        BlueGreenSide::Cluster(stored) => of_cluster(context, deployment, stored).await?,
+        BlueGreenDatabase::Cluster(stored) => of_cluster(context, deployment, stored).await?,
     };
     let replicas = deployment
         .later_replicas
@@ -60,7 +60,7 @@ async fn add_endpoint(
     endpoint: Endpoint,
 ) -> Result<Txn> {
     let id = member_endpoint_id(instance);
-    ports::claim_new(
+    endpoint_allocation::claim_new(
         context,
         txn.insert(&id, &endpoint),
         [(id.as_str(), endpoint.at)],
@@ -123,7 +123,7 @@ async fn of_instance(
     let name = deployment.green_name(&blue.id);
     let mut green = Instance {
         source: Some(blue.id.clone()),
-        access: ClientAccess::ReadOnly,
+        access: ClientAccessLevel::ReadOnly,
         ..copy(context, &blue.record)?
     };
     green.settings.backup_retention_days = 0;
@@ -144,7 +144,7 @@ async fn of_instance(
     let txn = Txn::new()
         .hold(blue)
         .insert(&name, &green)
-        .require_absent::<MemberNameRecord>(&name);
+        .require_absent::<MemberIdentifierIndex>(&name);
     add_endpoint(
         context,
         txn,
@@ -174,10 +174,10 @@ async fn of_cluster(
         ..source.settings.clone()
     };
     let mut green = Cluster {
-        access: ClientAccess::ReadOnly,
+        access: ClientAccessLevel::ReadOnly,
         clone_group: Some(source.group_of_clones()),
         restore: Some(restore::of_volume(context, blue, true).await?),
-        replicates: Some(ReplicationSource {
+        replicates: Some(ReplicaClusterSource {
             id: blue.id.clone(),
             resource_id: source.resource_id.clone(),
             promoted: false,
@@ -196,7 +196,7 @@ async fn of_cluster(
             txn = txn
                 .insert(
                     &name,
-                    &MemberNameRecord {
+                    &MemberIdentifierIndex {
                         cluster: green.resource_id.clone(),
                     },
                 )
@@ -212,7 +212,7 @@ async fn of_cluster(
             deployment.later_readers.insert(name, member);
         }
     }
-    ports::claim_of_cluster(
+    endpoint_allocation::claim_of_cluster(
         context,
         transitions::insertion(txn, &name, &green),
         &name,

@@ -2,8 +2,8 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{Txn, retry};
-use quorate_rds::blue_green::{BlueGreenPair, BlueGreenSide, BlueGreenStage};
-use quorate_rds::model::{DesiredState, InstanceStatus};
+use quorate_rds::blue_green::{BlueGreenDatabase, BlueGreenStage, LoadedBlueGreenDeployment};
+use quorate_rds::model::{DesiredInstanceState, InstanceStatus};
 
 use super::describe::{IDENTIFIER, find, reply, status};
 use crate::clusters::cluster;
@@ -16,7 +16,7 @@ fn refuse<T>(why: impl Into<String>) -> Result<T> {
 /// Changes the request's deployment. `edit` returns a transaction with any changes of other records.
 async fn change(
     context: &RequestContext<'_>,
-    edit: impl Fn(&mut BlueGreenPair) -> Result<Txn> + Sync,
+    edit: impl Fn(&mut LoadedBlueGreenDeployment) -> Result<Txn> + Sync,
 ) -> Reply {
     retry(|| async {
         let pair = find(context, context.params.required(IDENTIFIER)?).await?;
@@ -76,28 +76,32 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     }).await
 }
 
-fn delete_green(context: &RequestContext<'_>, green: &mut BlueGreenSide) -> Result<Txn> {
+fn delete_green(context: &RequestContext<'_>, green: &mut BlueGreenDatabase) -> Result<Txn> {
     let view = context.catalog().view();
     if green.has_other_followers(view)? {
         return refuse("The green side has replicas of its own. Delete or promote them first.");
     }
     let mut replicas = green.replicas(view)?;
     match green {
-        BlueGreenSide::Cluster(stored) => {
+        BlueGreenDatabase::Cluster(stored) => {
             stored.record = cluster::deleted(stored, true, None, true)?
         }
-        BlueGreenSide::Instance(primary) => {
+        BlueGreenDatabase::Instance(primary) => {
             for stored in replicas
                 .iter_mut()
                 .chain([primary])
-                .filter(|it| it.record.desired != DesiredState::Deleted)
+                .filter(|it| it.record.desired != DesiredInstanceState::Deleted)
             {
                 instance::check_deletion(stored, true, None)?;
                 (
                     stored.record.desired,
                     stored.record.status,
                     stored.record.order,
-                ) = (DesiredState::Deleted, InstanceStatus::Deleting, None);
+                ) = (
+                    DesiredInstanceState::Deleted,
+                    InstanceStatus::Deleting,
+                    None,
+                );
             }
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! Owns the request parameters and response shapes of clusters and their members. Handlers start nothing.
 
-mod backup;
+mod backup_records;
 pub(crate) mod cluster;
 pub(crate) mod endpoint;
 mod host_check;

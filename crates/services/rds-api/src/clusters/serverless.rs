@@ -1,7 +1,7 @@
 //! Validates a cluster's `ServerlessV2ScalingConfiguration`, and the instance class `db.serverless` that requires it.
 
 use quorate_rds::clusters::model::{
-    ClusterSettings, SERVERLESS_CLASS, ServerlessCapacity, ServerlessScaling,
+    CapacityInHalfAcus, ClusterSettings, SERVERLESS_CLASS, ServerlessScaling,
 };
 use quorate_rds::model::HostEngineList;
 use quorate_wire::query::QueryParams;
@@ -33,7 +33,7 @@ pub(super) async fn change(
                 "Serverless v2 minimum capacity must be less than or equal to the maximum capacity.",
             );
         }
-        (_, Some(max), _) if max <= ServerlessCapacity::STEP => {
+        (_, Some(max), _) if max <= CapacityInHalfAcus::STEP => {
             return invalid("Serverless v2 maximum capacity must be at least 1.0.");
         }
         (Some(min), Some(max), _) => {
@@ -53,13 +53,13 @@ pub(super) async fn change(
     check_nodes(context, settings).await
 }
 
-fn capacity(params: &QueryParams<'_>, member: &str) -> Result<Option<ServerlessCapacity>> {
+fn capacity(params: &QueryParams<'_>, member: &str) -> Result<Option<CapacityInHalfAcus>> {
     let Some(text) = params.text(&format!("{NAME}.{member}")) else {
         return Ok(None);
     };
     match text.parse::<f64>() {
         Ok(acus) if (0.0..=ACUS_MAX).contains(&acus) && (acus * 2.0).fract() == 0.0 => {
-            Ok(Some(ServerlessCapacity((acus * 2.0) as u16)))
+            Ok(Some(CapacityInHalfAcus((acus * 2.0) as u16)))
         }
         _ => invalid(format!(
             "Serverless v2 capacity value {text:.20} is not valid. It must be a multiple of 0.5, from 0 to {ACUS_MAX}."

@@ -1,8 +1,8 @@
 //! `DescribeOrderableDBInstanceOptions`.
 
-use quorate_rds::clusters::model::ServerlessCapacity;
+use quorate_rds::clusters::model::CapacityInHalfAcus;
 use quorate_rds::offerings::{ApiEngine, InstanceClass, all_classes, matches_version};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::engines::AvailableEngines;
@@ -16,7 +16,7 @@ const ORDERABLE_RECORDS_MAX: i64 = 10_000;
 /// `DescribeOrderableDBInstanceOptions`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read_within(params, ORDERABLE_RECORDS_MAX)?;
+    let page = MarkerPageRequest::read_within(params, ORDERABLE_RECORDS_MAX)?;
     DescribeFilters::read(params, &[])?;
     let engine = ApiEngine::find(params.required("Engine")?);
     let engines = AvailableEngines::read(context).await?;
@@ -29,7 +29,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     classes.extend(
         engine
             .is_some_and(ApiEngine::is_clusters)
-            .then(|| ServerlessCapacity::STEP.class()),
+            .then(|| CapacityInHalfAcus::STEP.class()),
     );
     let versions = engine.into_iter().filter(|_| fits);
     let versions = versions.flat_map(|engine| {

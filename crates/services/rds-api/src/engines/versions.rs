@@ -4,7 +4,7 @@ use quorate_rds::offerings::{
     ApiEngine, is_major_upgrade, is_minor_upgrade, lacks_modules, major_of, matches_version,
     requested_major, split_family, version_key,
 };
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::engines::AvailableEngines;
@@ -14,7 +14,7 @@ use crate::{Reply, RequestContext};
 /// `DescribeDBEngineVersions`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(
         params,
         &[

@@ -4,8 +4,10 @@ use quorate_base::RegionName;
 use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::clusters::transitions::global_endpoint_id;
-use quorate_rds::global::{GlobalCluster, GlobalClusterSync, GlobalPrimaryChange, member_of};
-use quorate_wire::page::PageRequest;
+use quorate_rds::global::{
+    GlobalCluster, GlobalPrimaryChange, GlobalRecordSynchronizer, member_of,
+};
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
 
@@ -14,8 +16,8 @@ use crate::{RdsError, Reply, RequestContext, Result};
 
 pub(super) const IDENTIFIER: &str = "GlobalClusterIdentifier";
 
-pub(super) fn copies(context: &RequestContext<'_>) -> GlobalClusterSync {
-    GlobalClusterSync {
+pub(super) fn copies(context: &RequestContext<'_>) -> GlobalRecordSynchronizer {
+    GlobalRecordSynchronizer {
         catalog: context.catalog().clone(),
         links: context.region.links.clone(),
         owner: context.owner(),
@@ -64,7 +66,7 @@ pub(super) fn region_of(
 }
 
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let filters = DescribeFilters::read(&context.params, &["db-cluster-id", "region"])?;
     let all = if context.params.text(IDENTIFIER).is_some() {
         vec![find(context).await?]

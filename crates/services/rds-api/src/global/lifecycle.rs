@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::blue_green::{BlueGreenDeployment, BlueGreenSide};
-use quorate_rds::clusters::model::{Cluster, ClusterSettings, WriteLineage};
+use quorate_rds::blue_green::{BlueGreenDatabase, BlueGreenDeployment};
+use quorate_rds::clusters::model::{Cluster, ClusterSettings, WriteHistoryId};
 use quorate_rds::clusters::transitions;
 use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{HostEngineList, Tag, resource_id};
@@ -18,7 +18,8 @@ use crate::clusters::cluster::{self, lifecycle::require_available};
 use crate::engines::AvailableEngines;
 use crate::instance::validation;
 use crate::{
-    RdsError, Reply, RequestContext, Result, identifier, invalid, ports, refused, restore_upgrade,
+    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, invalid, refused,
+    restore_upgrade,
 };
 
 const OF_SOURCE: [&str; 3] = ["Engine", "EngineVersion", "DatabaseName"];
@@ -57,7 +58,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
                 .to_owned(),
             tags: context.tags()?,
             home: here.clone(),
-            history: WriteLineage {
+            history: WriteHistoryId {
                 since: UnixMillis::now(),
                 region: here.clone(),
             },
@@ -75,7 +76,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
                 global: Some(membership(context, &id, &global, &source.record)?),
                 ..source.record.clone()
             };
-            txn = ports::claim_of_cluster(
+            txn = endpoint_allocation::claim_of_cluster(
                 context,
                 transitions::change_in(txn, &source, &primary),
                 &source.id,
@@ -119,7 +120,7 @@ async fn source(context: &RequestContext<'_>) -> Result<Option<StoredRecord<Clus
         return refused(NO_MANAGED_PASSWORD);
     }
     let view = context.catalog().view();
-    let side = BlueGreenSide::Cluster(stored.clone());
+    let side = BlueGreenDatabase::Cluster(stored.clone());
     if side.is_replica()
         || side.has_other_followers(view)?
         || !view
@@ -264,7 +265,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
 pub(crate) async fn edit_tags(
     context: &RequestContext<'_>,
     name: &str,
-    edit: crate::tags::TagEdit<'_>,
+    edit: crate::tags::ResourceTagEditFn<'_>,
 ) -> Result<Vec<Tag>> {
     let stored = named(context, name)
         .await?

@@ -3,7 +3,7 @@
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::retry;
 use quorate_rds::clusters::model::{Cluster, VolumeRecord};
-use quorate_rds::cross_region::RemoteLookupRequest;
+use quorate_rds::cross_region::CrossRegionLookupRequest;
 use quorate_rds::global::{GlobalCluster, GlobalPrimaryChange, member_of, write};
 
 use super::describe::{copies, find, region_of, reply};
@@ -58,7 +58,7 @@ async fn switch_over(context: &RequestContext<'_>) -> Reply {
     let cluster =
         match CrossRegionResource::of(context, "cluster:", context.params.required(TARGET)?) {
             Some(far) => far
-                .find::<(Cluster, VolumeRecord)>(context, RemoteLookupRequest::Cluster)
+                .find::<(Cluster, VolumeRecord)>(context, CrossRegionLookupRequest::Cluster)
                 .await?
                 .map(|(cluster, _)| cluster),
             None => member_of(context.catalog().view(), &stored.id)?.map(|it| it.record),

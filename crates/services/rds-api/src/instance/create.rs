@@ -2,12 +2,13 @@
 
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{Endpoint, Txn, retry};
-use quorate_rds::clusters::model::MemberNameRecord;
-use quorate_rds::clusters::multi_az::endpoints;
+use quorate_rds::clusters::model::MemberIdentifierIndex;
+use quorate_rds::clusters::multi_az_endpoints::endpoints;
 use quorate_rds::clusters::transitions::{member_endpoint_id, protocol_of};
-use quorate_rds::decide::upgrade::default_group;
+use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::{
-    Instance, InstanceSettings, ParameterGroup, PasswordVerifier, StorageState, Tag, cluster_named,
+    Instance, InstanceSettings, ParameterGroup, PasswordVerifier, StorageLimitState, Tag,
+    cluster_named,
 };
 use quorate_rds::offerings::{ApiEngine, EngineProgram, is_stand_in};
 use quorate_wire::query::QueryParams;
@@ -21,8 +22,8 @@ use crate::instance::{iam_auth, time_windows, validation, xml};
 use crate::master_secret::NewMasterSecret;
 use crate::parameter_group::{self};
 use crate::{
-    RdsError, Reply, RequestContext, Result, identifier, option_group, ports, refused,
-    stored_options, subnet_group,
+    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, option_group,
+    refused, stored_options, subnet_group,
 };
 
 /// `CreateDBInstance`.
@@ -32,7 +33,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let tags = context.tags()?;
     let (settings, secret) = settings(context).await?;
     let instance = Instance {
-        storage: StorageState::of_new(),
+        storage: StorageLimitState::of_new(),
         ..intent(context, &id, settings, tags, None).await?
     };
     let with_secret = || NewMasterSecret::insert(secret.as_ref(), Txn::new());
@@ -89,7 +90,7 @@ pub(crate) async fn insert(
     endpoints.insert(member_endpoint_id(id), endpoint);
     let mut txn = txn
         .insert(id, instance)
-        .require_absent::<MemberNameRecord>(id);
+        .require_absent::<MemberIdentifierIndex>(id);
     for (endpoint_id, endpoint) in &endpoints {
         txn = txn.insert(endpoint_id, endpoint);
     }
@@ -99,7 +100,7 @@ pub(crate) async fn insert(
     let addresses = endpoints
         .iter()
         .map(|(id, endpoint)| (id.as_str(), endpoint.at));
-    let txn = ports::claim_new(context, txn, addresses).await?;
+    let txn = endpoint_allocation::claim_new(context, txn, addresses).await?;
     context.commit(txn).await?;
     let fleet = fleet.with(id, instance.clone());
     Ok(vec![xml::db_instance(context, &fleet, id, instance)])
@@ -227,7 +228,7 @@ async fn version(
 }
 
 /// A new instance's placement: subnet group, Multi-AZ and zone.
-struct InstancePlacement {
+struct RequestedPlacement {
     subnet_group: String,
     multi_az: bool,
     zone: Option<ZoneName>,
@@ -238,7 +239,7 @@ async fn place(
     context: &RequestContext<'_>,
     engines: &AvailableEngines,
     engine_version: &str,
-) -> Result<InstancePlacement> {
+) -> Result<RequestedPlacement> {
     let params = &context.params;
     let group_name = params.text_or("DBSubnetGroupName", subnet_group::DEFAULT_GROUP);
     let (subnet_group, group, _) = subnet_group::find(context, group_name).await?;
@@ -253,7 +254,7 @@ async fn place(
         );
     }
     engines.check_capacity(context, engine_version, zone.as_ref(), multi_az)?;
-    Ok(InstancePlacement {
+    Ok(RequestedPlacement {
         subnet_group,
         multi_az,
         zone,

@@ -2,7 +2,8 @@
 
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::{
-    DesiredState, Instance, InstanceBackup, InstanceStatus, KmsKeyLock, RetainedBackup,
+    DesiredInstanceState, Instance, InstanceContinuousBackup, InstanceStatus, KmsKeyLock,
+    RetainedBackupSource,
 };
 
 use crate::instance::inventory::DatabaseInventory;
@@ -30,12 +31,12 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
                 snapshot::intent(context, &stored, (SNAPSHOT, snapshot), &[]).await?;
             instance.final_snapshot = Some(id);
             // The engine must run to take the final snapshot.
-            instance.desired = DesiredState::Running;
+            instance.desired = DesiredInstanceState::Running;
             txn
         } else {
             let mut replicas = fleet.instances.indexed(&stored.id);
             if !replicas.any(|it| it.record.copies_from(&stored.id)) {
-                instance.desired = DesiredState::Deleted;
+                instance.desired = DesiredInstanceState::Deleted;
             }
             Txn::new()
         };
@@ -57,12 +58,12 @@ async fn retain_backups(
         .unwrap_or(true);
     let instance = &stored.record;
     let Some(backup) = context
-        .read::<InstanceBackup>(&instance.resource_id)
+        .read::<InstanceContinuousBackup>(&instance.resource_id)
         .await?
     else {
         return Ok(txn);
     };
-    let retained = (!goes).then(|| RetainedBackup {
+    let retained = (!goes).then(|| RetainedBackupSource {
         region: None,
         instance: stored.id.clone(),
         created_at: instance.created_at,
@@ -71,7 +72,7 @@ async fn retain_backups(
     if retained == backup.record.retained {
         return Ok(txn);
     }
-    let record = InstanceBackup {
+    let record = InstanceContinuousBackup {
         retained,
         ..backup.record.clone()
     };
@@ -85,7 +86,7 @@ pub(crate) fn check(
 ) -> Result<()> {
     let instance = &stored.record;
     if instance.status == InstanceStatus::Deleting
-        || instance.desired == DesiredState::Deleted
+        || instance.desired == DesiredInstanceState::Deleted
         || instance.final_snapshot.is_some()
     {
         return Err(RdsError::InvalidInstanceState(format!(

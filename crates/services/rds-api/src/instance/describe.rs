@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use quorate_rds::model::Instance;
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 
-use crate::backup::InstanceBackupRecords;
+use crate::automated_backups::InstanceBackupRecords;
 use crate::clusters::cluster;
 use crate::clusters::member::{as_instance, with_membership};
 use crate::clusters::multi_az;
@@ -24,7 +24,7 @@ const FILTERS: [&str; 5] = [
 
 /// `DescribeDBInstances`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let filters = DescribeFilters::read(&context.params, &FILTERS)?;
     let fleet = DatabaseInventory::read(context).await?;
     let backups = InstanceBackupRecords::from_view(context)?;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use quorate_base::Arn;
 use quorate_control::{
-    CatalogError, CatalogTableCache, EndpointAddress, Record, StoredRecord, key_of,
+    CatalogError, DecodedTableCache, EndpointAddress, Record, StoredRecord, key_of,
 };
 use quorate_rds::clusters::model::{Cluster, ClusterMember};
 use quorate_rds::clusters::transitions::{member_endpoint_id, writer_endpoint_id};
 use quorate_rds::model::{
-    CrossRegionFollower, CrossRegionSource, DesiredState, Instance, InstanceStatus, Snapshot,
-    SubnetGroup, reported_name,
+    CrossRegionInstanceSource, DesiredInstanceState, Instance, InstanceStatus,
+    RemoteFollowerRegistration, Snapshot, SubnetGroup, reported_name,
 };
 
 use crate::{RdsError, RequestContext, Result, subnet_group};
@@ -18,12 +18,12 @@ use crate::{RdsError, RequestContext, Result, subnet_group};
 /// All instances, clusters and subnet groups of a region.
 #[derive(Clone)]
 pub(crate) struct DatabaseInventory {
-    pub(crate) instances: Arc<CatalogTableCache<Instance>>,
-    pub(crate) clusters: Arc<CatalogTableCache<Cluster>>,
+    pub(crate) instances: Arc<DecodedTableCache<Instance>>,
+    pub(crate) clusters: Arc<DecodedTableCache<Cluster>>,
     subnet_groups: Vec<StoredRecord<SubnetGroup>>,
-    pub(crate) following: Vec<StoredRecord<CrossRegionSource>>,
-    followers: Vec<StoredRecord<CrossRegionFollower>>,
-    snapshots: Arc<CatalogTableCache<Snapshot>>,
+    pub(crate) following: Vec<StoredRecord<CrossRegionInstanceSource>>,
+    followers: Vec<StoredRecord<RemoteFollowerRegistration>>,
+    snapshots: Arc<DecodedTableCache<Snapshot>>,
 }
 
 impl DatabaseInventory {
@@ -83,7 +83,10 @@ impl DatabaseInventory {
             )
     }
 
-    pub(super) fn followers_of(&self, id: &str) -> impl Iterator<Item = &CrossRegionFollower> {
+    pub(super) fn followers_of(
+        &self,
+        id: &str,
+    ) -> impl Iterator<Item = &RemoteFollowerRegistration> {
         let instance = self.instances.get(id);
         let followers = self.followers.iter().map(|stored| &stored.record);
         followers.filter(move |follower| {
@@ -180,7 +183,7 @@ impl DatabaseInventory {
     pub(crate) fn restored_from(&self, snapshot: &str) -> Option<&str> {
         let reads = |instance: &&StoredRecord<Instance>| {
             let restore = instance.record.restore.as_ref();
-            instance.record.desired != DesiredState::Deleted
+            instance.record.desired != DesiredInstanceState::Deleted
                 && restore.is_some_and(|restore| restore.snapshot == snapshot)
         };
         let reader = self.instances.iter().find(reads);

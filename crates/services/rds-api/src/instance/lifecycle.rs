@@ -2,10 +2,10 @@
 //! controller carries out.
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::model::{DesiredState, Instance, InstanceOperation, InstanceStatus};
-use quorate_wire::parameters::ParameterRecord;
+use quorate_rds::model::{DesiredInstanceState, Instance, InstanceStatus, QueuedInstanceOperation};
+use quorate_wire::request_parameters::ParameterBackedRecord;
 
-use crate::backup::InstanceBackupRecords;
+use crate::automated_backups::InstanceBackupRecords;
 use crate::instance::inventory::DatabaseInventory;
 use crate::instance::{time_windows, xml};
 use crate::request_params::INSTANCES;
@@ -31,9 +31,9 @@ pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
             ));
         }
         instance.order = Some(if failover {
-            InstanceOperation::RebootWithFailover
+            QueuedInstanceOperation::RebootWithFailover
         } else {
-            InstanceOperation::Reboot
+            QueuedInstanceOperation::Reboot
         });
         instance.status = InstanceStatus::Rebooting;
         Ok(instance)
@@ -64,7 +64,7 @@ pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
             instance.final_snapshot = Some(id);
             txn
         } else {
-            instance.desired = DesiredState::Stopped;
+            instance.desired = DesiredInstanceState::Stopped;
             Txn::new()
         };
         write(context, fleet, &stored, &instance, txn).await
@@ -100,7 +100,7 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
         }
         INSTANCES.set(&context.request, &mut instance.settings)?;
         context.require_key(&instance.settings.recorded)?;
-        instance.desired = DesiredState::Running;
+        instance.desired = DesiredInstanceState::Running;
         instance.status = InstanceStatus::Starting;
         Ok(instance)
     })
@@ -129,7 +129,7 @@ pub(crate) async fn promote(context: &RequestContext<'_>) -> Reply {
         settings.backup_retention_days = RETENTION_DAYS_PROMOTED;
         INSTANCES.set(&context.request, settings)?;
         stored_options::change(context, &settings.engine, &mut settings.recorded)?;
-        instance.order = Some(InstanceOperation::Promote);
+        instance.order = Some(QueuedInstanceOperation::Promote);
         instance.status = InstanceStatus::Modifying;
         Ok(instance)
     })

@@ -1,7 +1,7 @@
 //! `ModifyDBInstance`: reads and validates the request. The `plan` module decides which changes apply at once.
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::clusters::model::MemberNameRecord;
+use quorate_rds::clusters::model::MemberIdentifierIndex;
 use quorate_rds::clusters::transitions::member_endpoint_id;
 use quorate_rds::model::Instance;
 use quorate_rds::offerings::{EngineProgram, is_downgrade, major_of, version_asked};
@@ -14,8 +14,8 @@ use crate::instance::modify_plan::ModifyInstanceRequest;
 use crate::instance::{iam_auth, time_windows, upgrade, validation};
 use crate::master_secret::MasterPasswordChange;
 use crate::{
-    RdsError, Reply, RequestContext, Result, identifier, option_group, ports, refused,
-    stored_options, subnet_group,
+    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, option_group,
+    refused, stored_options, subnet_group,
 };
 
 /// `ModifyDBInstance`.
@@ -33,7 +33,9 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     if let Some(port) = validation::port(params, "DBPortNumber")? {
         let present = instance.endpoint;
         let pending = instance.pending.endpoint;
-        wanted.endpoint = Some(ports::other_port(context, present, pending, port)?);
+        wanted.endpoint = Some(endpoint_allocation::other_port(
+            context, present, pending, port,
+        )?);
     }
     retry(|| async {
         let fleet = DatabaseInventory::read(context).await?;
@@ -137,7 +139,7 @@ async fn resolve_references(
     }
     if let Some(at) = requested.endpoint {
         let endpoint = member_endpoint_id(&stored.id);
-        txn = ports::claim_other(context, fleet, txn, &endpoint, at).await?;
+        txn = endpoint_allocation::claim_other(context, fleet, txn, &endpoint, at).await?;
     }
     if let Some(new_id) = requested.new_id.as_ref().filter(|id| **id != stored.id) {
         let promised = stored.record.pending.new_id.as_ref() == Some(new_id);
@@ -146,7 +148,7 @@ async fn resolve_references(
         }
         txn = txn
             .require_absent::<Instance>(new_id)
-            .require_absent::<MemberNameRecord>(new_id);
+            .require_absent::<MemberIdentifierIndex>(new_id);
     }
     Ok(txn)
 }

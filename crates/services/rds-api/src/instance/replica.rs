@@ -3,9 +3,10 @@
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_postgres::RECOVERY_TARGET;
 use quorate_rds::cross_region::{arn_in, for_this_region};
-use quorate_rds::decide::upgrade::default_group;
+use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::{
-    CrossRegionPurpose, Instance, InstanceSettings, ParameterGroup, StoredOptions, id_of_cluster,
+    CrossRegionReplicationPurpose, Instance, InstanceSettings, ParameterGroup, StoredOptions,
+    id_of_cluster,
 };
 use quorate_rds::offerings::{EngineProgram, version_key};
 
@@ -70,7 +71,9 @@ fn source<'f>(
 
 /// Creates a replica of an instance in another region. That region learns of it when this region first polls it.
 async fn create_of_far(context: &RequestContext<'_>, id: &str, far: CrossRegionResource) -> Reply {
-    let (following, replicas) = far.follow(context, CrossRegionPurpose::Replica).await?;
+    let (following, replicas) = far
+        .follow(context, CrossRegionReplicationPurpose::Replica)
+        .await?;
     check_count(&following.name, replicas)?;
     let mut source = following.source.clone();
     source.settings = for_this_region(&source.settings);

@@ -1,7 +1,7 @@
 //! Backup and maintenance windows: `04:00-04:30` and `sun:05:00-sun:05:30`, in UTC.
 
-use quorate_base::{InvalidWindow, check_windows};
-use quorate_wire::parameters::ParameterRecord;
+use quorate_base::{WindowValidationError, check_windows};
+use quorate_wire::request_parameters::ParameterBackedRecord;
 
 use crate::{RdsError, RequestContext, Result};
 
@@ -11,7 +11,7 @@ const MINUTES_MIN: u64 = 30;
 /// the request omits.
 pub(crate) fn change(
     context: &RequestContext<'_>,
-    settings: &mut dyn ParameterRecord,
+    settings: &mut dyn ParameterBackedRecord,
 ) -> Result<()> {
     const NAMES: [&str; 2] = ["PreferredBackupWindow", "PreferredMaintenanceWindow"];
     let [had_backup, had_maintenance] = NAMES.map(|name| settings.member(name).concat());
@@ -44,12 +44,14 @@ pub(crate) fn checked(backup: &str, maintenance: &str) -> Result<(String, String
     };
     check_windows(backup, maintenance, MINUTES_MIN).map_err(|fault| {
         RdsError::InvalidValue(match fault {
-            InvalidWindow::Daily => invalid("PreferredBackupWindow", backup, "hh24:mi-hh24:mi"),
-            InvalidWindow::Weekly => {
+            WindowValidationError::Daily => {
+                invalid("PreferredBackupWindow", backup, "hh24:mi-hh24:mi")
+            }
+            WindowValidationError::Weekly => {
                 let form = "ddd:hh24:mi-ddd:hh24:mi";
                 invalid("PreferredMaintenanceWindow", maintenance, form)
             }
-            InvalidWindow::Overlap => {
+            WindowValidationError::Overlap => {
                 String::from("The backup window and maintenance window must not overlap.")
             }
         })

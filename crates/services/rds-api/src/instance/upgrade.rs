@@ -2,7 +2,7 @@
 
 use quorate_base::NodeId;
 use quorate_control::StoredRecord;
-use quorate_rds::decide::upgrade::{default_group, replicas_behind};
+use quorate_rds::decide::major_upgrade::{default_group, replicas_behind};
 use quorate_rds::model::{HostEngineList, Instance};
 use quorate_rds::offerings::{
     ApiEngine, EngineProgram, is_major_upgrade, is_minor_upgrade, is_of_other_format, major_of,

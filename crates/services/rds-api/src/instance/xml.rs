@@ -1,7 +1,7 @@
 //! The `DBInstance` element, complete as SDKs, the command line and Terraform read it.
 
 use quorate_rds::clusters::transitions::member_endpoint_id;
-use quorate_rds::decide::upgrade::can_follow;
+use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::model::{
     Instance, InstanceSettings, InstanceStatus, SourceRegionContact, cluster_named, reported_name,
 };
@@ -16,7 +16,7 @@ use crate::instance::storage::throughput_mibps;
 use crate::master_secret::with_secret;
 use crate::parameter_group::{instance_status, member_status};
 use crate::request_params::INSTANCES;
-use crate::roles_and_activity_streams::{self, RoleOwnerKind};
+use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
 use crate::{RequestContext, option_group, stored_options, subnet_group};
 
 /// The zone id that clients expect of an endpoint's DNS name; there is no DNS here.
@@ -67,7 +67,7 @@ fn with_settings(element: XmlElement, settings: &InstanceSettings) -> XmlElement
     element
         .with_all(INSTANCES.fields(settings))
         .with_all(roles_and_activity_streams::fields(
-            RoleOwnerKind::Instance,
+            IamRoleOwnerKind::Instance,
             &settings.recorded,
         ))
         .with_all(stored_options::lists(
@@ -135,7 +135,7 @@ fn with_replication(
     };
     element
         .with(replicas)
-        .with(crate::backup::replications(fleet, id))
+        .with(crate::automated_backups::replications(fleet, id))
         .with(XmlElement::texts(
             "ReadReplicaDBClusterIdentifiers",
             "ReadReplicaDBClusterIdentifier",

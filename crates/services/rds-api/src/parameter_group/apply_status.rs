@@ -1,11 +1,11 @@
 //! `ParameterApplyStatus`: `in-sync` only while the engine runs with its groups' current settings.
 
 use quorate_control::Record;
+use quorate_rds::clusters::member_parameters::member_parameters;
+use quorate_rds::clusters::member_parameters::merge_groups;
 use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterParameterGroup};
-use quorate_rds::clusters::parameters::member_parameters;
-use quorate_rds::clusters::parameters::merge_groups;
-use quorate_rds::model::{Instance, InstanceStatus, ParameterApplyState, ParameterGroup};
-use quorate_rds::parameters::DesiredParameters;
+use quorate_rds::desired_parameters::DesiredParameters;
+use quorate_rds::model::{EngineParameterStatus, Instance, InstanceStatus, ParameterGroup};
 
 use crate::RequestContext;
 
@@ -55,7 +55,7 @@ fn group<G: Record>(context: &RequestContext<'_>, name: &str) -> Option<G> {
 
 /// Computes `ParameterApplyStatus`. `wanted` is the digest of the parameters that are asked for; none if a formula has no value.
 fn status(
-    applied: &ParameterApplyState,
+    applied: &EngineParameterStatus,
     wanted: Option<String>,
     of_instance: InstanceStatus,
 ) -> &'static str {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::ParameterGroup;
 use quorate_rds::offerings::family_of;
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::engines::AvailableEngines;
@@ -124,7 +124,7 @@ pub(crate) async fn copy<G: ParameterGroupKind>(context: &RequestContext<'_>) ->
 
 /// `DescribeDBParameterGroups` and `DescribeDBClusterParameterGroups`.
 pub(crate) async fn describe_groups<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let groups = match context.params.text(G::NAME) {
         Some(name) => vec![find::<G>(context, name).await?],

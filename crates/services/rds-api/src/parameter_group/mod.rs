@@ -1,13 +1,13 @@
 //! Parameter groups of DB instances and of DB clusters, and what is in them.
 
 mod apply_status;
-mod engine_parameters;
+mod family_specs;
 mod groups;
 mod kind;
 mod modify;
+mod parameter_discovery;
+mod parameter_disposition;
 mod parameters;
-mod setting_rules;
-mod spec;
 mod value_validation;
 
 pub(crate) use apply_status::{instance_status, member_status};

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Txn, retry};
+use quorate_rds::desired_parameters::without_effect_event;
 use quorate_rds::events::parameter_group_event;
-use quorate_rds::model::{ApplyMethod, ParameterContext, ParameterSetting, ParameterSpec};
-use quorate_rds::parameters::without_effect_event;
+use quorate_rds::model::{ApplyMethod, ParameterApplyContext, ParameterSetting, ParameterSpec};
 use quorate_wire::query::{QueryError, QueryParams};
 use quorate_wire::xml::XmlElement;
 
+use crate::parameter_group::family_specs::FamilyParameterSpecs;
 use crate::parameter_group::groups::find;
 use crate::parameter_group::kind::ParameterGroupKind;
-use crate::parameter_group::spec::FamilyParameterSpecs;
 use crate::{RdsError, Reply, RequestContext, Result, invalid, refused};
 
 /// The most parameters that one call may change in a parameter group.
@@ -133,7 +133,9 @@ fn apply_method(
     spec: Option<&ParameterSpec>,
 ) -> Result<ApplyMethod> {
     match params.text("ApplyMethod") {
-        Some("immediate") if spec.is_some_and(|spec| spec.context != ParameterContext::Reload) => {
+        Some("immediate")
+            if spec.is_some_and(|spec| spec.context != ParameterApplyContext::Reload) =>
+        {
             refused("cannot use immediate apply method for static parameter")
         }
         Some("immediate") => Ok(ApplyMethod::Immediate),

@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_rds::model::{ApplyMethod, ParameterContext, ParameterSetting, ParameterSpec};
+use quorate_rds::model::{ApplyMethod, ParameterApplyContext, ParameterSetting, ParameterSpec};
 use quorate_rds::offerings::{ParameterRule, find_aurora_default, find_default};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::engines::AvailableEngines;
 use crate::filter::DescribeFilters;
+use crate::parameter_group::family_specs::{self, FamilyParameterSpecs};
 use crate::parameter_group::groups::{check_family, find};
 use crate::parameter_group::kind::ParameterGroupKind;
-use crate::parameter_group::spec::{self, FamilyParameterSpecs};
 use crate::{Reply, RequestContext, invalid};
 
 /// The values that users set in a group, by parameter name.
@@ -38,7 +38,7 @@ pub(crate) async fn describe_parameters<G: ParameterGroupKind>(
     let group = find::<G>(context, name).await?;
     let record = group.stored.as_ref().map(|stored| stored.record.group());
     let settings = record.map(|group| &group.settings);
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let filters = DescribeFilters::read(&context.params, &["parameter-name"])?;
     let source = context.params.text("Source");
     if let Some(unknown) = source.filter(|source| !SOURCES.contains(source)) {
@@ -61,7 +61,7 @@ pub(crate) async fn describe_parameters<G: ParameterGroupKind>(
 pub(crate) async fn describe_defaults<G: ParameterGroupKind>(
     context: &RequestContext<'_>,
 ) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let family = context.params.required("DBParameterGroupFamily")?;
     check_family::<G>(&AvailableEngines::read(context).await?, family)?;
@@ -124,7 +124,7 @@ fn to_element(parameter: &DescribedParameter<'_>) -> XmlElement {
         ParameterRule::Recorded(why) => format!("Recorded, without effect: {why}. {own}"),
         ParameterRule::Owned(why) => format!("Not modifiable: {why}. {own}"),
     };
-    let is_static = spec.is_some_and(|spec| spec.context != ParameterContext::Reload);
+    let is_static = spec.is_some_and(|spec| spec.context != ParameterApplyContext::Reload);
     let data_type = match spec.map(|spec| spec.data_type.as_str()) {
         Some("bool") => "boolean",
         Some("integer") => "integer",
@@ -139,7 +139,7 @@ fn to_element(parameter: &DescribedParameter<'_>) -> XmlElement {
         .field("Source", parameter.source)
         .field("ApplyType", if is_static { "static" } else { "dynamic" })
         .field("DataType", data_type)
-        .field_if("AllowedValues", spec.and_then(spec::allowed_values))
+        .field_if("AllowedValues", spec.and_then(family_specs::allowed_values))
         .field(
             "IsModifiable",
             !matches!(parameter.rule, ParameterRule::Owned(_)),

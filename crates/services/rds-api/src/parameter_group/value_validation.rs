@@ -5,7 +5,7 @@ use quorate_rds::offerings::{
     EngineProgram, evaluate, find_class, is_formula, lends_admin_privileges,
 };
 
-use crate::parameter_group::spec;
+use crate::parameter_group::family_specs;
 use crate::{RdsError, Result, invalid};
 
 /// The instance class with which parameter formulas are validated.
@@ -42,7 +42,7 @@ pub(super) fn check(program: EngineProgram, spec: &ParameterSpec, value: &str) -
     if fits {
         return Ok(());
     }
-    let allowed = spec::allowed_values(spec);
+    let allowed = family_specs::allowed_values(spec);
     invalid(format!(
         "Invalid parameter value: {value} for: {} allowed values are: {:.400}",
         spec.name.to_ascii_lowercase(),
@@ -94,12 +94,12 @@ pub(super) fn check_line(name: &str, value: &str) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_rds::model::ParameterContext;
+    use quorate_rds::model::ParameterApplyContext;
 
     fn spec(name: &str, data_type: &str, range: Option<(&str, &str)>) -> ParameterSpec {
         ParameterSpec {
             name: name.into(),
-            context: ParameterContext::Reload,
+            context: ParameterApplyContext::Reload,
             data_type: data_type.into(),
             range: range.map(|(min, max)| (min.into(), max.into())),
             allowed: Vec::new(),

@@ -1,11 +1,11 @@
 //! The permissions on the two sides of a blue/green deployment.
 
-use quorate_rds::blue_green::{BlueGreenPair, BlueGreenSide};
+use quorate_rds::blue_green::{BlueGreenDatabase, LoadedBlueGreenDeployment};
 use quorate_rds::clusters::model::Cluster;
-use quorate_wire::access::{AllowRequirement, OwnerLookup};
+use quorate_wire::call_permissions::{ExplicitAllowRequirement, OwnerDataToFetch};
 
 use super::required::{PermissionCollector, on};
-use super::resource::{PolicyResource, kind_and_id, with_tags};
+use super::resource_attributes::{IamResourceAttributes, kind_and_id, with_tags};
 use super::rules::ArnResourceKind;
 use crate::Result;
 use crate::model::{Op, member as m};
@@ -30,29 +30,29 @@ impl PermissionCollector<'_> {
             return Ok(());
         };
         let view = context.catalog().view();
-        let pair = BlueGreenPair::read(view, stored)?;
+        let pair = LoadedBlueGreenDeployment::read(view, stored)?;
         let first = self.own.len();
         for side in [pair.blue.filter(|_| changes_blue), pair.green]
             .into_iter()
             .flatten()
         {
             let (action, kind) = match side {
-                BlueGreenSide::Instance(_) => (of_instance, ArnResourceKind::Db),
-                BlueGreenSide::Cluster(_) => (of_cluster, ArnResourceKind::Cluster),
+                BlueGreenDatabase::Instance(_) => (of_instance, ArnResourceKind::Db),
+                BlueGreenDatabase::Cluster(_) => (of_cluster, ArnResourceKind::Cluster),
             };
-            self.add(action, kind, side.name(), OwnerLookup::Resource)
+            self.add(action, kind, side.name(), OwnerDataToFetch::Resource)
                 .await?;
             for name in side.parts(view)? {
                 self.add(
                     of_instance,
                     ArnResourceKind::Db,
                     &name,
-                    OwnerLookup::Resource,
+                    OwnerDataToFetch::Resource,
                 )
                 .await?;
             }
         }
-        self.demand_from(first, AllowRequirement::NoDeny);
+        self.demand_from(first, ExplicitAllowRequirement::NoDeny);
         Ok(())
     }
 
@@ -91,15 +91,17 @@ impl PermissionCollector<'_> {
             _ => Vec::new(),
         };
         for (action, kind, id) in creations {
-            let Some(blue) = PolicyResource::find(view, kind, &id)? else {
+            let Some(blue) = IamResourceAttributes::find(view, kind, &id)? else {
                 continue;
             };
             let facts = blue.facts.with_class(params.text(m::TargetDBInstanceClass));
             for name in [format!("{id}-green-*"), id] {
                 let need = on(action, &self.here(format!("{}:{name}", kind.word())));
                 let need = facts.add_to(with_tags(need, kind, &blue.tags));
-                self.steps
-                    .push(need.via("rds").demanding(AllowRequirement::AllowIfStrict));
+                self.steps.push(
+                    need.via("rds")
+                        .demanding(ExplicitAllowRequirement::AllowIfStrict),
+                );
             }
         }
         Ok(())

@@ -2,8 +2,8 @@
 
 use quorate_rds::clusters::model::{ClusterMember, ClusterSettings};
 use quorate_rds::model::InstanceSettings;
-use quorate_wire::access::{RequiredPermission, condition_keys};
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::{RequiredPermission, condition_keys};
+use quorate_wire::model::OperationEnum;
 
 use crate::model::{Op, member as m};
 use crate::{RequestContext, Result};

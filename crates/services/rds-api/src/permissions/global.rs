@@ -1,8 +1,10 @@
 //! The permissions on a global cluster and its members.
 
 use quorate_rds::global::GlobalCluster;
-use quorate_wire::access::{AllowRequirement, ContextDepth, OwnerLookup, RequiredPermission};
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::{
+    ExplicitAllowRequirement, OwnerDataToFetch, RequiredContextLevel, RequiredPermission,
+};
+use quorate_wire::model::OperationEnum;
 
 use super::required::{PermissionCollector, on};
 use super::rules::ArnResourceKind;
@@ -45,7 +47,7 @@ impl PermissionCollector<'_> {
                         self.action,
                         ArnResourceKind::Cluster,
                         &primary,
-                        OwnerLookup::Data,
+                        OwnerDataToFetch::Data,
                     )
                     .await;
             }
@@ -56,7 +58,7 @@ impl PermissionCollector<'_> {
                     self.action,
                     ArnResourceKind::Cluster,
                     &primary,
-                    OwnerLookup::Resource,
+                    OwnerDataToFetch::Resource,
                 )
                 .await?
             }
@@ -65,7 +67,7 @@ impl PermissionCollector<'_> {
             }
             _ => {}
         }
-        self.demand_from(first, AllowRequirement::NoDeny);
+        self.demand_from(first, ExplicitAllowRequirement::NoDeny);
         Ok(())
     }
 
@@ -79,13 +81,13 @@ impl PermissionCollector<'_> {
                     self.action,
                     ArnResourceKind::Cluster,
                     name,
-                    OwnerLookup::Resource,
+                    OwnerDataToFetch::Resource,
                 )
                 .await;
         }
         let need = on(self.action, &arn).in_resource_region().via("rds");
-        self.own.push(if self.depth == ContextDepth::Keys {
-            need.looked_up(OwnerLookup::Resource)
+        self.own.push(if self.depth == RequiredContextLevel::Keys {
+            need.looked_up(OwnerDataToFetch::Resource)
         } else {
             need
         });

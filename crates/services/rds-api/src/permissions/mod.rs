@@ -3,11 +3,11 @@
 mod blue_green;
 mod condition_keys;
 mod global;
+mod keys_and_secrets;
 mod proxies;
 mod required;
-mod resource;
+mod resource_attributes;
 mod rules;
-mod secrets;
 
 pub(super) use required::needs;
-pub use resource::complete;
+pub use resource_attributes::complete;

@@ -1,10 +1,11 @@
 //! The permissions on a proxy's secrets, target group and target.
 
 use quorate_rds::proxies::Proxy;
-use quorate_wire::access::{
-    AllowRequirement, OwnerLookup, RequiredPermission, RoleDelegation, ServiceRole,
+use quorate_wire::call_permissions::{
+    ExplicitAllowRequirement, OwnerDataToFetch, RequiredPermission, ServiceRole,
+    ServiceRoleExemption,
 };
-use quorate_wire::model::Operations;
+use quorate_wire::model::OperationEnum;
 
 use super::required::PermissionCollector;
 use super::rules::ArnResourceKind;
@@ -50,10 +51,10 @@ impl PermissionCollector<'_> {
                 .into_iter()
                 .take(SECRETS_MAX);
             let secrets = entries.filter_map(|entry| entry.text("SecretArn"));
-            let role = proxy_role(self.context)?.map(RoleDelegation::IfAllowed);
+            let role = proxy_role(self.context)?.map(ServiceRoleExemption::IfAllowed);
             self.steps.extend(secrets.map(|arn| {
                 RequiredPermission::new("secretsmanager:GetSecretValue", arn)
-                    .looked_up(OwnerLookup::Data)
+                    .looked_up(OwnerDataToFetch::Data)
                     .delegated(role.clone())
             }));
         } else if self.action.signature().has(m::TargetGroupName) {
@@ -64,14 +65,14 @@ impl PermissionCollector<'_> {
                 (ArnResourceKind::Cluster, target(m::DBClusterIdentifiers)),
             ] {
                 if let Some(name) = name {
-                    self.add(self.action, kind, name, OwnerLookup::Resource)
+                    self.add(self.action, kind, name, OwnerDataToFetch::Resource)
                         .await?;
                 }
             }
         }
         let demand = match self.action {
-            Op::DescribeDBProxyTargetGroups => AllowRequirement::Sufficient,
-            _ => AllowRequirement::NoDeny,
+            Op::DescribeDBProxyTargetGroups => ExplicitAllowRequirement::Sufficient,
+            _ => ExplicitAllowRequirement::NoDeny,
         };
         self.demand_from(first, demand);
         Ok(())

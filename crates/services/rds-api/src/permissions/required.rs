@@ -2,16 +2,18 @@
 
 use quorate_base::Arn;
 use quorate_rds::global::GlobalCluster;
-use quorate_rds::model::{CrossRegionSource, Instance};
+use quorate_rds::model::{CrossRegionInstanceSource, Instance};
 use quorate_rds::proxies::Proxy;
-use quorate_wire::access::{
-    AllowRequirement, ContextDepth, OwnerLookup, RequiredPermission, pass_role,
+use quorate_wire::call_permissions::{
+    ExplicitAllowRequirement, OwnerDataToFetch, RequiredContextLevel, RequiredPermission, pass_role,
 };
-use quorate_wire::model::Operations;
+use quorate_wire::model::OperationEnum;
 use quorate_wire::query_authorization::{mentions, with_request_tags};
 
 use super::condition_keys::{RdsConditionKeys, with_request_keys};
-use super::resource::{BackupPolicyResource, PolicyResource, kind_and_id, with_tags};
+use super::resource_attributes::{
+    BackupIamAttributes, IamResourceAttributes, kind_and_id, with_tags,
+};
 use super::rules::{self, ArnResourceKind, IamResourceUse};
 use crate::model::{Op, member as m};
 use crate::{RequestContext, Result, invalid, tags};
@@ -22,7 +24,7 @@ const RESOURCES_MAX: usize = 16;
 pub(super) struct PermissionCollector<'a> {
     pub(super) context: &'a RequestContext<'a>,
     pub(super) action: Op,
-    pub(super) depth: ContextDepth,
+    pub(super) depth: RequiredContextLevel,
     /// The permissions for RDS's own actions, and for the IAM roles that are passed to it.
     pub(super) own: Vec<RequiredPermission>,
     /// The IAM permissions for the calls that RDS makes to other services on the caller's behalf, for this request.
@@ -33,7 +35,7 @@ pub(super) struct PermissionCollector<'a> {
 
 pub(crate) async fn needs(
     context: &RequestContext<'_>,
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 ) -> Result<Vec<RequiredPermission>> {
     let name = context.request.action;
     let params = &context.params;
@@ -54,7 +56,7 @@ pub(crate) async fn needs(
         rule = vec![(m::DBInstanceAutomatedBackupsArn, IamResourceUse::Backups)];
     }
     let mentioned = mentions(rule, params, RESOURCES_MAX)?;
-    if depth == ContextDepth::Keys
+    if depth == RequiredContextLevel::Keys
         || name.contains("DBProx")
         || mentioned
             .iter()
@@ -84,15 +86,17 @@ pub(crate) async fn needs(
             }
             IamResourceUse::Plain(kind) => {
                 gathered
-                    .add(action, kind, name, OwnerLookup::Resource)
+                    .add(action, kind, name, OwnerDataToFetch::Resource)
                     .await?
             }
             IamResourceUse::Source(kind) => {
-                gathered.add(action, kind, name, OwnerLookup::Data).await?
+                gathered
+                    .add(action, kind, name, OwnerDataToFetch::Data)
+                    .await?
             }
             IamResourceUse::Creates(kind, other) => {
                 gathered
-                    .add(other, kind, name, OwnerLookup::Resource)
+                    .add(other, kind, name, OwnerDataToFetch::Resource)
                     .await?
             }
             IamResourceUse::Further(kind) => gathered.add_further(kind, name).await?,
@@ -126,7 +130,7 @@ impl PermissionCollector<'_> {
     }
 
     /// Sets whether the permissions from this index on need an Allow.
-    pub(super) fn demand_from(&mut self, first: usize, demand: AllowRequirement) {
+    pub(super) fn demand_from(&mut self, first: usize, demand: ExplicitAllowRequirement) {
         for need in &mut self.own[first..] {
             need.demand = demand;
         }
@@ -156,7 +160,7 @@ impl PermissionCollector<'_> {
             _ => Some(&id),
         };
         let id = id.map_or("*", String::as_str);
-        let find = |kind| PolicyResource::find(self.context.catalog().view(), kind, id);
+        let find = |kind| IamResourceAttributes::find(self.context.catalog().view(), kind, id);
         // A cluster can also begin with an instance's snapshot.
         if (self.action, kind)
             == (
@@ -176,18 +180,18 @@ impl PermissionCollector<'_> {
         action: Op,
         kind: ArnResourceKind,
         name: &str,
-        lookup: OwnerLookup,
+        lookup: OwnerDataToFetch,
     ) -> Result<()> {
         let arn = self.locate(kind, name)?;
         let view = self.context.catalog().view();
         let need = on(action, &arn);
         if arn.region != self.context.region.name {
             self.own.push(match lookup {
-                OwnerLookup::Data => need.in_resource_region().via("rds").looked_up(lookup),
+                OwnerDataToFetch::Data => need.in_resource_region().via("rds").looked_up(lookup),
                 // Use this region's cached copy of the source instance's tags. Stopping cross-region replication must be
                 // authorizable even if the source's region is lost.
-                OwnerLookup::Resource => {
-                    let followed = view.find(|it: &CrossRegionSource| {
+                OwnerDataToFetch::Resource => {
+                    let followed = view.find(|it: &CrossRegionInstanceSource| {
                         it.region == arn.region
                             && kind_and_id(&arn) == Some((ArnResourceKind::Db, &it.name))
                     })?;
@@ -199,9 +203,9 @@ impl PermissionCollector<'_> {
             return Ok(());
         }
         let (kind, id) = kind_and_id(&arn).unwrap_or((kind, ""));
-        let tags = match PolicyResource::find(view, kind, id)? {
+        let tags = match IamResourceAttributes::find(view, kind, id)? {
             Some(resource) => {
-                if lookup == OwnerLookup::Data {
+                if lookup == OwnerDataToFetch::Data {
                     self.steps.extend(resource.key_needs(view)?);
                 }
                 // The target instance has its cluster's keys, and a class too.
@@ -211,7 +215,7 @@ impl PermissionCollector<'_> {
                 self.facts.get_or_insert(resource.facts);
                 resource.tags
             }
-            None if self.depth == ContextDepth::Keys => {
+            None if self.depth == RequiredContextLevel::Keys => {
                 tags::of_resource(self.context, kind.word(), id).await?
             }
             None => Vec::new(),
@@ -222,9 +226,9 @@ impl PermissionCollector<'_> {
 
     async fn add_further(&mut self, kind: ArnResourceKind, name: &str) -> Result<()> {
         let first = self.own.len();
-        self.add(self.action, kind, name, OwnerLookup::Resource)
+        self.add(self.action, kind, name, OwnerDataToFetch::Resource)
             .await?;
-        self.demand_from(first, AllowRequirement::AllowIfStrict);
+        self.demand_from(first, ExplicitAllowRequirement::AllowIfStrict);
         Ok(())
     }
 
@@ -232,7 +236,7 @@ impl PermissionCollector<'_> {
     /// on the backups' own ARN, or on their source database's, also refuses the request.
     fn add_backups(&mut self, name: &str) -> Result<()> {
         let view = self.context.catalog().view();
-        let Some(backups) = BackupPolicyResource::find(view, name)? else {
+        let Some(backups) = BackupIamAttributes::find(view, name)? else {
             let arn = self.locate(ArnResourceKind::AutoBackup, name)?;
             self.own.push(on(self.action, &arn));
             return Ok(());
@@ -252,9 +256,9 @@ impl PermissionCollector<'_> {
             let deletes = self.action == Op::DeleteDBInstanceAutomatedBackup
                 && other.resource.contains(":auto-backup:");
             let demand = if deletes {
-                AllowRequirement::Sufficient
+                ExplicitAllowRequirement::Sufficient
             } else {
-                AllowRequirement::NoDeny
+                ExplicitAllowRequirement::NoDeny
             };
             self.own.push(other.demanding(demand));
         }
@@ -272,7 +276,7 @@ impl PermissionCollector<'_> {
     /// on their resources applies.
     async fn add_deny_only(&mut self) -> Result<()> {
         let params = &self.context.params;
-        let (first, mut demand) = (self.own.len(), AllowRequirement::NoDeny);
+        let (first, mut demand) = (self.own.len(), ExplicitAllowRequirement::NoDeny);
         if self.action == Op::DescribeDBInstanceAutomatedBackups {
             for name in [m::DbiResourceId, m::DBInstanceAutomatedBackupsArn]
                 .into_iter()
@@ -282,7 +286,7 @@ impl PermissionCollector<'_> {
             }
             // The request names no instance, but it shows only this one's backups.
             if params.text(m::DBInstanceIdentifier).is_none() {
-                demand = AllowRequirement::Sufficient;
+                demand = ExplicitAllowRequirement::Sufficient;
             }
         } else if self.action == Op::DescribeDBClusterEndpoints
             && let Some(name) = params.text(m::DBClusterEndpointIdentifier)
@@ -291,7 +295,7 @@ impl PermissionCollector<'_> {
                 self.action,
                 ArnResourceKind::Endpoint,
                 name,
-                OwnerLookup::Resource,
+                OwnerDataToFetch::Resource,
             )
             .await?;
         } else if self.action == Op::CopyDBSnapshot
@@ -301,7 +305,7 @@ impl PermissionCollector<'_> {
                 self.action,
                 ArnResourceKind::Options,
                 name,
-                OwnerLookup::Resource,
+                OwnerDataToFetch::Resource,
             )
             .await?;
         }

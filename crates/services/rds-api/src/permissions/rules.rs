@@ -1,7 +1,7 @@
 //! For each RDS action, the request parameters that name the resources on which IAM must authorize it.
 
-use quorate_wire::access::AllowRequirement;
-use quorate_wire::access::condition_keys::{ConditionKeyPrefix, rds};
+use quorate_wire::call_permissions::ExplicitAllowRequirement;
+use quorate_wire::call_permissions::condition_keys::{ConditionKeyPrefix, rds};
 use quorate_wire::query_authorization::ResourceParameterRule;
 
 use crate::model::{Op, member as m};
@@ -107,7 +107,7 @@ pub(super) enum IamResourceUse {
     /// A cluster of a global cluster, in any region.
     GlobalMember,
     /// The request parameter names an IAM role that is passed to RDS.
-    Role(AllowRequirement),
+    Role(ExplicitAllowRequirement),
 }
 
 /// Request parameters of DB instances that requests about clusters must not have. Multi-AZ DB clusters use the handlers of
@@ -162,7 +162,7 @@ pub(super) fn settings(action: Op) -> ResourceParameterRule<IamResourceUse> {
         ),
         (
             m::MonitoringRoleArn,
-            IamResourceUse::Role(AllowRequirement::Allow),
+            IamResourceUse::Role(ExplicitAllowRequirement::Allow),
         ),
     ]);
     rule
@@ -183,8 +183,8 @@ pub(super) fn resources(action: Op) -> ResourceParameterRule<IamResourceUse> {
         Op::DeleteDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::FinalDBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot))],
         Op::RestoreDBInstanceFromDBSnapshot => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBSnapshotIdentifier, Source(Snapshot)),
             (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
-        Op::AddRoleToDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(AllowRequirement::Allow))],
-        Op::RemoveRoleFromDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(AllowRequirement::AllowIfStrict))],
+        Op::AddRoleToDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(ExplicitAllowRequirement::Allow))],
+        Op::RemoveRoleFromDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(ExplicitAllowRequirement::AllowIfStrict))],
         Op::DeleteDBInstanceAutomatedBackup => vec![(m::DbiResourceId, Backups)],
         Op::RestoreDBInstanceToPointInTime => vec![(m::TargetDBInstanceIdentifier, Plain(Db)),
             (m::SourceDBInstanceIdentifier, Source(Db)), (m::SourceDbiResourceId, Backups), (m::SourceDBInstanceAutomatedBackupsArn, Backups)],
@@ -203,8 +203,8 @@ pub(super) fn resources(action: Op) -> ResourceParameterRule<IamResourceUse> {
             (m::DBInstanceParameterGroupName, Plain(Parameters))],
         Op::DeleteDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)),
             (m::FinalDBSnapshotIdentifier, Creates(ClusterSnapshot, Op::CreateDBClusterSnapshot)), (m::FinalDBSnapshotIdentifier, Further(ClusterSnapshot))],
-        Op::AddRoleToDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(AllowRequirement::Allow))],
-        Op::RemoveRoleFromDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(AllowRequirement::AllowIfStrict))],
+        Op::AddRoleToDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(ExplicitAllowRequirement::Allow))],
+        Op::RemoveRoleFromDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(ExplicitAllowRequirement::AllowIfStrict))],
         Op::RestoreDBClusterFromSnapshot => vec![(m::DBClusterIdentifier, Plain(Cluster)),
             (m::SnapshotIdentifier, Source(ClusterSnapshot)), (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
         Op::RestoreDBClusterToPointInTime => vec![(m::DBClusterIdentifier, Plain(Cluster)),
@@ -231,7 +231,7 @@ pub(super) fn resources(action: Op) -> ResourceParameterRule<IamResourceUse> {
         Op::CreateOptionGroup | Op::DescribeOptionGroups | Op::ModifyOptionGroup | Op::DeleteOptionGroup => vec![(m::OptionGroupName, Plain(Options))],
         Op::CreateEventSubscription | Op::DescribeEventSubscriptions | Op::ModifyEventSubscription | Op::DeleteEventSubscription
             | Op::AddSourceIdentifierToSubscription | Op::RemoveSourceIdentifierFromSubscription => vec![(m::SubscriptionName, Plain(Subscription))],
-        Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role(AllowRequirement::Allow))],
+        Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role(ExplicitAllowRequirement::Allow))],
         Op::DescribeDBProxies | Op::DeleteDBProxy => vec![(m::DBProxyName, Plain(Proxy))],
         Op::CreateDBProxyEndpoint | Op::DescribeDBProxyEndpoints => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint)), (m::DBProxyName, Plain(Proxy))],
         Op::ModifyDBProxyEndpoint | Op::DeleteDBProxyEndpoint => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint))],

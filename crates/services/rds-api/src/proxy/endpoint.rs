@@ -2,7 +2,7 @@
 
 use quorate_control::{StoredRecord, retry};
 use quorate_rds::proxies::{Proxy, ProxyEndpoint};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use super::request::{choice, new_endpoint, strings};
@@ -100,7 +100,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     if let Some(name) = requested.filter(|_| found.is_empty()) {
         return Err(RdsError::ProxyEndpointNotFound(name.to_owned()));
     }
-    let page = PageRequest::read(&context.params)?
+    let page = MarkerPageRequest::read(&context.params)?
         .cut(found, |(proxy, name)| format!("{}/{name}", proxy.id));
     Ok(page.into_result("DBProxyEndpoints", |(proxy, name)| {
         element(context, "member", &proxy.id, &proxy.record, name).field("Status", "available")

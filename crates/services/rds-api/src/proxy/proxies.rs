@@ -2,8 +2,8 @@
 
 use quorate_base::{Arn, UnixMillis};
 use quorate_control::retry;
-use quorate_rds::proxies::{EngineFamily, Proxy, ProxyAuth};
-use quorate_wire::page::PageRequest;
+use quorate_rds::proxies::{Proxy, ProxyAuth, ProxyEngineFamily};
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryParams;
 use quorate_wire::xml::XmlElement;
 
@@ -20,7 +20,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = identifier::new_id(params, "DBProxyName")?;
     let requested = params.required("EngineFamily")?;
-    let Some(family) = [EngineFamily::Mysql, EngineFamily::Postgresql]
+    let Some(family) = [ProxyEngineFamily::Mysql, ProxyEngineFamily::Postgresql]
         .into_iter()
         .find(|it| it.as_str() == requested)
     else {
@@ -112,8 +112,8 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeDBProxies`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page =
-        PageRequest::read(&context.params)?.cut(store::select(context).await?, |it| it.id.clone());
+    let page = MarkerPageRequest::read(&context.params)?
+        .cut(store::select(context).await?, |it| it.id.clone());
     Ok(page.into_result("DBProxies", |it| {
         element(context, "member", &it.id, &it.record, "available")
     }))
@@ -157,7 +157,7 @@ fn apply(context: &RequestContext<'_>, proxy: &mut Proxy) -> Result<()> {
 fn auth(
     context: &RequestContext<'_>,
     entry: &QueryParams<'_>,
-    family: EngineFamily,
+    family: ProxyEngineFamily,
 ) -> Result<ProxyAuth> {
     choice(entry, "AuthScheme", &["SECRETS"])?;
     let secret_arn = entry.required("SecretArn")?.to_owned();
@@ -168,8 +168,8 @@ fn auth(
         return invalid("SecretArn must be the ARN of a secret in this region.");
     }
     let password_types = match family {
-        EngineFamily::Mysql => ["MYSQL_CACHING_SHA2_PASSWORD", "MYSQL_NATIVE_PASSWORD"],
-        EngineFamily::Postgresql => ["POSTGRES_SCRAM_SHA_256", "POSTGRES_MD5"],
+        ProxyEngineFamily::Mysql => ["MYSQL_CACHING_SHA2_PASSWORD", "MYSQL_NATIVE_PASSWORD"],
+        ProxyEngineFamily::Postgresql => ["POSTGRES_SCRAM_SHA_256", "POSTGRES_MD5"],
     };
     Ok(ProxyAuth {
         secret_arn,

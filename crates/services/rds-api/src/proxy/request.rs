@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use quorate_base::UnixMillis;
-use quorate_rds::proxies::{EngineFamily, ProxyEndpoint, ProxyNetworkSettings};
+use quorate_rds::proxies::{ProxyEndpoint, ProxyEngineFamily, ProxyNetworkSettings};
 use quorate_wire::query::QueryParams;
 use quorate_wire::subnets::OWN_VPC;
 
@@ -54,7 +54,7 @@ pub(super) fn strings(params: &QueryParams<'_>, name: &str) -> Option<Vec<String
 /// A read/write endpoint in the request's subnets. It reserves an address.
 pub(super) async fn new_endpoint(
     context: &RequestContext<'_>,
-    family: EngineFamily,
+    family: ProxyEngineFamily,
 ) -> Result<ProxyEndpoint> {
     let subnets = context.params.list("VpcSubnetIds", "member");
     if subnets.len() < 2 {

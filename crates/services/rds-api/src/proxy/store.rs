@@ -3,7 +3,7 @@
 use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn};
 use quorate_rds::proxies::Proxy;
 
-use crate::{RdsError, RequestContext, Result, ports};
+use crate::{RdsError, RequestContext, Result, endpoint_allocation};
 
 /// The proxy that `DBProxyName` names. `TargetGroupName` must be its group's, where the request has one.
 pub(super) async fn find(context: &RequestContext<'_>) -> Result<StoredRecord<Proxy>> {
@@ -59,7 +59,8 @@ pub(super) async fn write(
             );
         }
         if old.values().all(|it| it.at != endpoint.at) {
-            txn = ports::claim_new(context, txn, [(id.as_str(), endpoint.at)]).await?;
+            txn =
+                endpoint_allocation::claim_new(context, txn, [(id.as_str(), endpoint.at)]).await?;
         }
     }
     context.commit(txn).await.map(drop)

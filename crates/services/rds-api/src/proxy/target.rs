@@ -2,12 +2,12 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{Endpoint, retry};
-use quorate_rds::clusters::model::MemberNameRecord;
+use quorate_rds::clusters::model::MemberIdentifierIndex;
 use quorate_rds::clusters::transitions::member_endpoint_id;
 use quorate_rds::proxies::{
-    EngineFamily, GatewayProxyReport, Proxy, ProxyTargetDatabase, ProxyTargetHealth,
+    GatewayProxyReport, Proxy, ProxyEngineFamily, ProxyTargetDatabase, ProxyTargetHealth,
 };
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use super::store;
@@ -22,7 +22,7 @@ pub(crate) async fn register(context: &RequestContext<'_>) -> Reply {
         let database = match ProxyTargetDatabase::named(view, &name, is_cluster)? {
             Some(database) => database,
             None if is_cluster => return Err(RdsError::ClusterNotFound(name)),
-            None if view.read::<MemberNameRecord>(&name)?.is_some() => {
+            None if view.read::<MemberIdentifierIndex>(&name)?.is_some() => {
                 return invalid(format!(
                     "{name} is a member of a DB cluster. Register the cluster."
                 ));
@@ -33,7 +33,7 @@ pub(crate) async fn register(context: &RequestContext<'_>) -> Reply {
         if let Some(present) = proxy.database(view)? {
             return Err(RdsError::ProxyTargetAlreadyRegistered(present.name));
         }
-        if EngineFamily::of_version(&database.engine_version) != proxy.family {
+        if ProxyEngineFamily::of_version(&database.engine_version) != proxy.family {
             return invalid(format!(
                 "{name} is not of the proxy's engine family, {}.",
                 proxy.family.as_str()
@@ -74,7 +74,7 @@ pub(crate) async fn deregister(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeDBProxyTargets`. It needs no pagination, because all members of a cluster fit into the smallest page.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    PageRequest::read(&context.params)?;
+    MarkerPageRequest::read(&context.params)?;
     Ok(vec![XmlElement::new("Targets").with_all(targets(
         context,
         &store::find(context).await?.record,

@@ -2,8 +2,8 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::retry;
-use quorate_rds::proxies::{Proxy, TargetGroup};
-use quorate_wire::page::PageRequest;
+use quorate_rds::proxies::{Proxy, ProxyTargetGroup};
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryParams;
 use quorate_wire::xml::XmlElement;
 
@@ -13,8 +13,8 @@ use crate::{Reply, RequestContext, Result, invalid};
 
 const INIT_QUERY_BYTES_MAX: usize = 16 << 10;
 
-pub(super) fn new() -> TargetGroup {
-    TargetGroup {
+pub(super) fn new() -> ProxyTargetGroup {
+    ProxyTargetGroup {
         resource_id: new_resource_id("prx-tg"),
         database: None,
         max_connections_percent: 100,
@@ -48,14 +48,14 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeDBProxyTargetGroups`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?
+    let page = MarkerPageRequest::read(&context.params)?
         .cut(vec![store::find(context).await?], |it| it.id.clone());
     Ok(page.into_result("TargetGroups", |it| {
         element(context, "member", &it.id, &it.record)
     }))
 }
 
-fn apply(params: &QueryParams<'_>, group: &mut TargetGroup) -> Result<()> {
+fn apply(params: &QueryParams<'_>, group: &mut ProxyTargetGroup) -> Result<()> {
     if let Some(percent) = number(
         params,
         "ConnectionPoolConfig.MaxConnectionsPercent",

@@ -1,9 +1,9 @@
 //! Tables that declare how each RDS request parameter is handled, for DB clusters and for the DB instances of Aurora clusters.
 
 use quorate_rds::clusters::model::SERVERLESS_CLASS;
-use quorate_wire::parameters::{
-    ParameterRule, ParameterTable, accepted_and_ignored, acted, checked, flag, number, only,
-    recorded, refused, text, words,
+use quorate_wire::request_parameters::{
+    RequestParameterSpec, RequestParameterTable, accepted_and_ignored, acted, checked, flag,
+    number, only, recorded, refused, text, words,
 };
 
 use super::instances;
@@ -23,19 +23,19 @@ const INSTANCE_ACTIONS: &[(char, &str)] = &[
 ];
 
 /// The table that declares how each request parameter of Aurora clusters is handled.
-pub static AURORA_CLUSTERS: ParameterTable = ParameterTable::new(
+pub static AURORA_CLUSTERS: RequestParameterTable = RequestParameterTable::new(
     "Aurora DB clusters",
     ACTIONS,
     &[AURORA, CLUSTERS, shared::ROWS],
 );
 /// The table that declares how each request parameter of Multi-AZ DB clusters is handled.
-pub static MULTI_AZ_CLUSTERS: ParameterTable = ParameterTable::new(
+pub static MULTI_AZ_CLUSTERS: RequestParameterTable = RequestParameterTable::new(
     "Multi-AZ DB clusters",
     ACTIONS,
     &[MULTI_AZ, instances::OF_ENGINE, CLUSTERS, shared::ROWS],
 );
 /// The table that declares how each request parameter of an Aurora cluster's DB instances is handled.
-pub static AURORA_INSTANCES: ParameterTable = ParameterTable::new(
+pub static AURORA_INSTANCES: RequestParameterTable = RequestParameterTable::new(
     "DB instances of an Aurora DB cluster",
     INSTANCE_ACTIONS,
     &[
@@ -51,7 +51,7 @@ const GROWS: &str = "the storage of a DB cluster grows automatically, so leave i
 const AURORA_STORAGE: &[&str] = &["aurora", "aurora-iopt1"];
 
 #[rustfmt::skip]
-const CLUSTERS: &[ParameterRule] = &[
+const CLUSTERS: &[RequestParameterSpec] = &[
     refused(&["AllowEngineModeChange", "ScalingConfiguration"], SETS, "Serverless v1 is not offered, so set ServerlessV2ScalingConfiguration"),
     refused(&["AssociatedRoles"], "CSP", "engines do not call other services; AddRoleToDBCluster records a role"),
     recorded(&["AvailabilityZones"], "CS"),
@@ -83,7 +83,7 @@ const CLUSTERS: &[ParameterRule] = &[
 ];
 
 #[rustfmt::skip]
-const AURORA: &[ParameterRule] = &[
+const AURORA: &[RequestParameterSpec] = &[
     refused(&["AllocatedStorage", "Iops"], SETS, GROWS),
     flag("AutoMinorVersionUpgrade", "CM").or("true").inherited().recorded(),
     flag("CopyTagsToSnapshot", SETS).inherited(),
@@ -104,7 +104,7 @@ const AURORA: &[ParameterRule] = &[
 ];
 
 #[rustfmt::skip]
-const MULTI_AZ: &[ParameterRule] = &[
+const MULTI_AZ: &[RequestParameterSpec] = &[
     class("DBClusterInstanceClass"),
     refused(&["DBInstanceParameterGroupName"], "M", "use DBClusterParameterGroupName"),
     // `DeleteDBInstances` has no effect: a Multi-AZ DB cluster's instances are always deleted with it.
@@ -128,7 +128,7 @@ macro_rules! of_the_cluster {
     )*]};
 }
 
-const OF_THE_CLUSTER: &[ParameterRule] = of_the_cluster! {
+const OF_THE_CLUSTER: &[RequestParameterSpec] = of_the_cluster! {
     &["BackupRetentionPeriod"] => "backup retention period",
     &["DBName"] => "database name",
     &["DBPortNumber", "Port"] => "port",
@@ -141,7 +141,7 @@ const OF_THE_CLUSTER: &[ParameterRule] = of_the_cluster! {
 };
 
 #[rustfmt::skip]
-const AURORA_INSTANCE: &[ParameterRule] = &[
+const AURORA_INSTANCE: &[RequestParameterSpec] = &[
     refused(&["AllocatedStorage", "Iops", "MaxAllocatedStorage", "StorageThroughput"], "CM", GROWS),
     flag("AutoMinorVersionUpgrade", "CM").or("true").recorded(),
     flag("CopyTagsToSnapshot", "CM").inherited().recorded(),

@@ -1,8 +1,8 @@
 //! The parameters of requests about DB instances.
 
-use quorate_wire::parameters::{
-    ParameterRule, ParameterTable, accepted_and_ignored, acted, flag, number, only, recorded,
-    refused, text, words,
+use quorate_wire::request_parameters::{
+    RequestParameterSpec, RequestParameterTable, accepted_and_ignored, acted, flag, number, only,
+    recorded, refused, text, words,
 };
 
 use super::shared::{self, INSIGHTS_MODES, MONITORING_INTERVALS, SECURITY_GROUPS, SETS, class};
@@ -15,11 +15,11 @@ const ACTIONS: &[(char, &str)] = &[
 ];
 
 /// The request parameters of standalone DB instances.
-pub static INSTANCES: ParameterTable =
-    ParameterTable::new("DB instances", ACTIONS, &[ROWS, OF_ENGINE, shared::ROWS]);
+pub static INSTANCES: RequestParameterTable =
+    RequestParameterTable::new("DB instances", ACTIONS, &[ROWS, OF_ENGINE, shared::ROWS]);
 
 #[rustfmt::skip]
-pub(super) const ROWS: &[ParameterRule] = &[
+pub(super) const ROWS: &[RequestParameterSpec] = &[
     refused(&["AdditionalStorageVolumes"], SETS, "raise AllocatedStorage instead"),
     only("AutomationMode", "M", &["full"], "RDS Custom is not offered"),
     acted(&["AvailabilityZone"], "CRSP"),
@@ -66,7 +66,7 @@ pub(super) const ROWS: &[ParameterRule] = &[
 
 /// The request parameters that DB instances share with Multi-AZ DB clusters, which the catalog stores as instances.
 #[rustfmt::skip]
-pub(super) const OF_ENGINE: &[ParameterRule] = &[
+pub(super) const OF_ENGINE: &[RequestParameterSpec] = &[
     acted(&["AllocatedStorage"], SETS).in_response(),
     flag("AutoMinorVersionUpgrade", SETS).or("true").inherited(),
     flag("CopyTagsToSnapshot", SETS),

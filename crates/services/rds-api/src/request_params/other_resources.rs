@@ -1,15 +1,15 @@
 //! The parameters of requests about everything but DB instances and DB clusters.
 
-use quorate_wire::parameters::{
-    ParameterTable, accepted_and_ignored, acted, only, recorded, refused,
+use quorate_wire::request_parameters::{
+    RequestParameterTable, accepted_and_ignored, acted, only, recorded, refused,
 };
 
 use super::shared::PAGE;
 
 /// The tables of request parameters for RDS's remaining actions. The action's name alone selects one of them.
 #[rustfmt::skip]
-pub static OTHERS: [ParameterTable; 14] = [
-    ParameterTable::new("snapshots", &[
+pub static OTHERS: [RequestParameterTable; 14] = [
+    RequestParameterTable::new("snapshots", &[
         ('C', "CreateDBSnapshot"), ('L', "DescribeDBSnapshots"), ('Y', "CopyDBSnapshot"), ('D', "DeleteDBSnapshot"),
         ('D', "DescribeDBSnapshotAttributes"), ('A', "ModifyDBSnapshotAttribute"), ('M', "ModifyDBSnapshot"),
         ('c', "CreateDBClusterSnapshot"), ('l', "DescribeDBClusterSnapshots"), ('y', "CopyDBClusterSnapshot"), ('d', "DeleteDBClusterSnapshot"),
@@ -31,22 +31,22 @@ pub static OTHERS: [ParameterTable; 14] = [
         refused(&["SnapshotAvailabilityZone", "TargetCustomAvailabilityZone"], "Y", "snapshots are in the region's archive, so leave it out"),
         only("SnapshotTarget", "Y", &["region"], "snapshots are in the region's archive"),
     ]]),
-    ParameterTable::new("automated backups", &[('L', "DescribeDBInstanceAutomatedBackups"), ('D', "DeleteDBInstanceAutomatedBackup")], &[&[
+    RequestParameterTable::new("automated backups", &[('L', "DescribeDBInstanceAutomatedBackups"), ('D', "DeleteDBInstanceAutomatedBackup")], &[&[
         acted(&["DBInstanceAutomatedBackupsArn", "DbiResourceId"], "*"), acted(&["DBInstanceIdentifier"], "L"), acted(PAGE, "L"),
     ]]),
-    ParameterTable::new("replicated backups", &[
+    RequestParameterTable::new("replicated backups", &[
         ('A', "StartDBInstanceAutomatedBackupsReplication"), ('Z', "StopDBInstanceAutomatedBackupsReplication"),
     ], &[&[
         acted(&["SourceDBInstanceArn"], "*"), acted(&["BackupRetentionPeriod", "Tags"], "A"),
         acted(&["KmsKeyId"], "A"), accepted_and_ignored(&["PreSignedUrl", "SourceRegion"], "A"),
     ]]),
-    ParameterTable::new("custom endpoints", &[
+    RequestParameterTable::new("custom endpoints", &[
         ('C', "CreateDBClusterEndpoint"), ('L', "DescribeDBClusterEndpoints"), ('M', "ModifyDBClusterEndpoint"), ('D', "DeleteDBClusterEndpoint"),
     ], &[&[
         acted(&["DBClusterEndpointIdentifier"], "*"), acted(&["DBClusterIdentifier"], "CL"), acted(&["Tags"], "C"), acted(PAGE, "L"),
         acted(&["EndpointType", "ExcludedMembers", "StaticMembers"], "CM"),
     ]]),
-    ParameterTable::new("parameter groups", &[
+    RequestParameterTable::new("parameter groups", &[
         ('C', "CreateDBParameterGroup"), ('Y', "CopyDBParameterGroup"), ('L', "DescribeDBParameterGroups"), ('P', "DescribeDBParameters"),
         ('M', "ModifyDBParameterGroup"), ('R', "ResetDBParameterGroup"), ('D', "DeleteDBParameterGroup"), ('E', "DescribeEngineDefaultParameters"),
         ('c', "CreateDBClusterParameterGroup"), ('y', "CopyDBClusterParameterGroup"), ('l', "DescribeDBClusterParameterGroups"),
@@ -62,7 +62,7 @@ pub static OTHERS: [ParameterTable; 14] = [
         acted(&["DBParameterGroupFamily"], "CcE"), acted(&["Description"], "Cc"), acted(&["Tags"], "CcYy"), acted(PAGE, "LlPpE"),
         acted(&["Parameters"], "MmRr"), acted(&["ResetAllParameters"], "Rr"), acted(&["Source"], "Pp"),
     ]]),
-    ParameterTable::new("option groups", &[
+    RequestParameterTable::new("option groups", &[
         ('C', "CreateOptionGroup"), ('L', "DescribeOptionGroups"), ('O', "DescribeOptionGroupOptions"), ('M', "ModifyOptionGroup"), ('D', "DeleteOptionGroup"),
     ], &[&[
         acted(&["OptionGroupName"], "CLMD"), acted(&["EngineName", "MajorEngineVersion"], "CLO"), acted(&["OptionGroupDescription", "Tags"], "C"),
@@ -70,13 +70,13 @@ pub static OTHERS: [ParameterTable; 14] = [
         // The only option, the audit plugin, needs no restart, so it never waits for the maintenance window.
         accepted_and_ignored(&["ApplyImmediately"], "M"),
     ]]),
-    ParameterTable::new("subnet groups", &[
+    RequestParameterTable::new("subnet groups", &[
         ('C', "CreateDBSubnetGroup"), ('L', "DescribeDBSubnetGroups"), ('M', "ModifyDBSubnetGroup"), ('D', "DeleteDBSubnetGroup"),
     ], &[&[
         acted(&["DBSubnetGroupName"], "*"), acted(&["DBSubnetGroupDescription"], "CM"), acted(&["Tags"], "C"), acted(PAGE, "L"),
         recorded(&["SubnetIds"], "CM"),
     ]]),
-    ParameterTable::new("roles and activity streams", &[
+    RequestParameterTable::new("roles and activity streams", &[
         ('I', "AddRoleToDBInstance"), ('I', "RemoveRoleFromDBInstance"), ('C', "AddRoleToDBCluster"), ('C', "RemoveRoleFromDBCluster"),
         ('A', "StartActivityStream"), ('Z', "StopActivityStream"),
     ], &[&[
@@ -85,7 +85,7 @@ pub static OTHERS: [ParameterTable; 14] = [
         // These have no effect: an activity stream restarts nothing, and native audit fields exist only in Oracle and SQL Server.
         accepted_and_ignored(&["ApplyImmediately"], "AZ"), accepted_and_ignored(&["EngineNativeAuditFieldsIncluded"], "A"),
     ]]),
-    ParameterTable::new("proxies", &[
+    RequestParameterTable::new("proxies", &[
         ('C', "CreateDBProxy"), ('L', "DescribeDBProxies"), ('M', "ModifyDBProxy"), ('D', "DeleteDBProxy"),
         ('c', "CreateDBProxyEndpoint"), ('l', "DescribeDBProxyEndpoints"), ('m', "ModifyDBProxyEndpoint"), ('d', "DeleteDBProxyEndpoint"),
         ('G', "ModifyDBProxyTargetGroup"), ('g', "DescribeDBProxyTargetGroups"), ('g', "DescribeDBProxyTargets"),
@@ -105,7 +105,7 @@ pub static OTHERS: [ParameterTable; 14] = [
         only("TargetConnectionNetworkType", "C", &["IPV4"], "a region has one network"),
         only("NewName", "G", &["default"], "the default target group keeps its name"),
     ]]),
-    ParameterTable::new("blue/green deployments", &[
+    RequestParameterTable::new("blue/green deployments", &[
         ('C', "CreateBlueGreenDeployment"), ('L', "DescribeBlueGreenDeployments"), ('S', "SwitchoverBlueGreenDeployment"), ('D', "DeleteBlueGreenDeployment"),
     ], &[&[
         acted(&["BlueGreenDeploymentIdentifier"], "LSD"), acted(PAGE, "L"), acted(&["SwitchoverTimeout"], "S"), acted(&["DeleteTarget"], "D"),
@@ -118,7 +118,7 @@ pub static OTHERS: [ParameterTable; 14] = [
         accepted_and_ignored(&["UpgradeTargetStorageConfig"], "C"),
         refused(&["TargetResourceConfigurations", "TargetStorageThroughput"], "C", "modify the green side once it is available"),
     ]]),
-    ParameterTable::new("global clusters", &[
+    RequestParameterTable::new("global clusters", &[
         ('C', "CreateGlobalCluster"), ('L', "DescribeGlobalClusters"), ('M', "ModifyGlobalCluster"), ('D', "DeleteGlobalCluster"),
         ('R', "RemoveFromGlobalCluster"), ('S', "SwitchoverGlobalCluster"), ('F', "FailoverGlobalCluster"),
     ], &[&[
@@ -130,15 +130,15 @@ pub static OTHERS: [ParameterTable; 14] = [
         // `AllowMajorVersionUpgrade` has no effect, because only a global cluster without members can change its version.
         accepted_and_ignored(&["AllowMajorVersionUpgrade"], "M"),
     ]]),
-    ParameterTable::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted(&["ResourceArn"], "E")]]),
-    ParameterTable::new("event subscriptions", &[
+    RequestParameterTable::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted(&["ResourceArn"], "E")]]),
+    RequestParameterTable::new("event subscriptions", &[
         ('C', "CreateEventSubscription"), ('L', "DescribeEventSubscriptions"), ('M', "ModifyEventSubscription"), ('D', "DeleteEventSubscription"),
         ('I', "AddSourceIdentifierToSubscription"), ('I', "RemoveSourceIdentifierFromSubscription"),
     ], &[&[
         acted(&["SubscriptionName"], "*"), acted(&["Tags"], "C"), acted(PAGE, "L"),
         acted(&["Enabled", "EventCategories", "SnsTopicArn", "SourceType"], "CM"), acted(&["SourceIds"], "C"), acted(&["SourceIdentifier"], "I"),
     ]]),
-    ParameterTable::new("tags, logs, events, maintenance and the offer", &[
+    RequestParameterTable::new("tags, logs, events, maintenance and the offer", &[
         ('T', "AddTagsToResource"), ('U', "RemoveTagsFromResource"), ('t', "ListTagsForResource"), ('F', "DescribeDBLogFiles"),
         ('f', "DownloadDBLogFilePortion"), ('E', "DescribeEvents"), ('e', "DescribeEventCategories"), ('W', "DescribePendingMaintenanceActions"),
         ('w', "ApplyPendingMaintenanceAction"), ('V', "DescribeDBEngineVersions"), ('O', "DescribeOrderableDBInstanceOptions"),

@@ -4,8 +4,9 @@
 //! `D` deletes and `L` lists.
 
 use quorate_rds::offerings::find_class;
-use quorate_wire::parameters::{
-    ParameterRule, accepted_and_ignored, acted, checked, flag, list, only, recorded, refused, words,
+use quorate_wire::request_parameters::{
+    RequestParameterSpec, accepted_and_ignored, acted, checked, flag, list, only, recorded,
+    refused, words,
 };
 
 /// The one-letter codes of the actions that create or modify a resource.
@@ -20,7 +21,7 @@ const LIFECYCLES: &[&str] = &[
 ];
 
 /// Declares a request parameter that names an instance class.
-pub(super) const fn class(name: &'static str) -> ParameterRule {
+pub(super) const fn class(name: &'static str) -> RequestParameterSpec {
     checked(name, SETS, known_class).inherited().pending()
 }
 
@@ -31,7 +32,7 @@ pub(super) fn known_class(name: &str) -> Result<(), String> {
 }
 
 #[rustfmt::skip]
-pub(super) const ROWS: &[ParameterRule] = &[
+pub(super) const ROWS: &[RequestParameterSpec] = &[
     acted(&["AllowMajorVersionUpgrade", "ApplyImmediately", "RotateMasterUserPassword"], "M"),
     refused(&["AwsBackupRecoveryPointArn"], "M", "AWS Backup is not offered, so set BackupRetentionPeriod"),
     recorded(&["CACertificateIdentifier"], SETS),
@@ -67,5 +68,5 @@ pub(super) const ROWS: &[ParameterRule] = &[
 ];
 
 /// The request parameter for security groups.
-pub(super) const SECURITY_GROUPS: ParameterRule =
+pub(super) const SECURITY_GROUPS: RequestParameterSpec =
     list("VpcSecurityGroupIds", SETS, "VpcSecurityGroupId");

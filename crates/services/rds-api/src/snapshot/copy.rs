@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::cross_region::{RemoteLookupRequest, pending_copy};
+use quorate_rds::cross_region::{CrossRegionLookupRequest, pending_copy};
 use quorate_rds::events::instance_snapshot_event;
 use quorate_rds::model::{EventCategory, Snapshot, SnapshotStatus};
 
@@ -87,7 +87,7 @@ async fn original(context: &RequestContext<'_>, name: &str) -> Result<(Snapshot,
         ));
     };
     let found = far
-        .find::<Snapshot>(context, RemoteLookupRequest::Snapshot)
+        .find::<Snapshot>(context, CrossRegionLookupRequest::Snapshot)
         .await?
         .filter(|found| found.replica.is_none());
     let record = found.ok_or_else(|| RdsError::SnapshotNotFound(name.to_owned()))?;

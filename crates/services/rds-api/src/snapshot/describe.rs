@@ -2,7 +2,7 @@
 
 use quorate_control::StoredRecord;
 use quorate_rds::model::{Snapshot, cluster_named};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 
 use crate::clusters::snapshot::check_type;
 use crate::filter::DescribeFilters;
@@ -21,7 +21,7 @@ const FILTERS: [&str; 5] = [
 /// `DescribeDBSnapshots`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(params, &FILTERS)?;
     let kind = check_type(params)?;
     let instance_id = |name: &str| id_of_kind(context, "db:", name);

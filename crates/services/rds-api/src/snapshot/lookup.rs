@@ -4,7 +4,7 @@ use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::ClusterSnapshot;
 use quorate_rds::model::{Snapshot, SnapshotStatus, id_of_cluster};
 
-use crate::clusters::snapshot::SharedSnapshot;
+use crate::clusters::snapshot::ShareableSnapshot;
 use crate::instance::inventory::id_of_kind;
 use crate::{RdsError, RequestContext, Result, identifier};
 
@@ -73,7 +73,7 @@ pub(super) async fn free_id(
     Ok(id)
 }
 
-impl SharedSnapshot for Snapshot {
+impl ShareableSnapshot for Snapshot {
     const ELEMENTS: [&'static str; 3] = [
         "DBSnapshotAttributesResult",
         "DBSnapshotAttribute",

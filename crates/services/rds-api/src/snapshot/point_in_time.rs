@@ -2,11 +2,11 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::model::{Instance, InstanceBackup, InstanceSettings, Snapshot};
+use quorate_rds::model::{Instance, InstanceContinuousBackup, InstanceSettings, Snapshot};
 
 use crate::instance::create::{insert, intent};
 use crate::snapshot::restore::settings;
-use crate::{RdsError, Reply, RequestContext, backup, identifier, restore_time};
+use crate::{RdsError, Reply, RequestContext, automated_backups, identifier, restore_time};
 
 /// `RestoreDBInstanceToPointInTime`. The master user's password is that of the time, unless the API has set another since.
 pub(crate) async fn restore_to_point_in_time(context: &RequestContext<'_>) -> Reply {
@@ -15,17 +15,19 @@ pub(crate) async fn restore_to_point_in_time(context: &RequestContext<'_>) -> Re
     let to = restore_time::requested(params, "RestoreTime")?;
     let id = context.record_id(identifier::new_id(params, NAME)?);
     let tags = context.tags()?;
-    let (source, restore) = backup::source(context, to).await?;
+    let (source, restore) = automated_backups::source(context, to).await?;
     let settings = settings(context, &source.settings).await?;
     let instance = Instance {
         restore: Some(restore),
         ..intent(context, &id, settings, tags, None).await?
     };
     retry(|| async {
-        let (now, restore) = backup::source(context, to).await?;
+        let (now, restore) = automated_backups::source(context, to).await?;
         let base: Option<StoredRecord<Snapshot>> = context.read(&restore.snapshot).await?;
         let base = base.ok_or_else(|| RdsError::SnapshotNotFound(restore.snapshot.clone()))?;
-        let log = context.read::<InstanceBackup>(&now.resource_id).await?;
+        let log = context
+            .read::<InstanceContinuousBackup>(&now.resource_id)
+            .await?;
         let log = log.ok_or_else(|| RdsError::AutomatedBackupNotFound(now.id.clone()))?;
         let time = to.or(log.record.chains.last().map(|chain| chain.until));
         let verifier = instance.settings.master_verifier.fingerprint();

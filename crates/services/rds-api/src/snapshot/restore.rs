@@ -1,9 +1,9 @@
 //! `RestoreDBInstanceFromDBSnapshot`.
 
 use quorate_control::{Txn, retry};
-use quorate_rds::decide::upgrade::default_group;
+use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::{
-    Instance, InstanceRestore, InstanceSettings, MajorUpgrade, Snapshot, reported_name,
+    Instance, InstanceRestoreSource, InstanceSettings, MajorUpgrade, Snapshot, reported_name,
 };
 use quorate_rds::offerings::{is_minor_upgrade, matches_version};
 
@@ -31,7 +31,7 @@ pub(crate) async fn restore(context: &RequestContext<'_>) -> Reply {
         // The restored data already has the master user and its password. A retired copy may have one that was changed since.
         credentials_applied: (!stored.record.is_of_retired_copy)
             .then(|| settings.master_verifier.fingerprint()),
-        restore: Some(InstanceRestore {
+        restore: Some(InstanceRestoreSource {
             snapshot: stored.id.clone(),
             object,
             log: None,

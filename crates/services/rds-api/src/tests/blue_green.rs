@@ -3,13 +3,13 @@
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{Endpoint, Txn};
 use quorate_rds::blue_green::{
-    BlueGreenController, BlueGreenDeployment, BlueGreenPair, BlueGreenStage,
+    BlueGreenController, BlueGreenDeployment, BlueGreenStage, LoadedBlueGreenDeployment,
 };
 use quorate_rds::clusters::transitions::member_endpoint_id;
-use quorate_rds::events::ResourceOwner;
-use quorate_rds::model::ClientAccess::{self, Closed, Open, ReadOnly};
-use quorate_rds::model::{DesiredState, Instance};
-use quorate_rds::parameters::DesiredParameters;
+use quorate_rds::desired_parameters::DesiredParameters;
+use quorate_rds::events::RegionAccount;
+use quorate_rds::model::ClientAccessLevel::{self, Closed, Open, ReadOnly};
+use quorate_rds::model::{DesiredInstanceState, Instance};
 use quorate_rds::proxies::ProxyDrainRequest;
 
 use super::fixture::ApiFixture;
@@ -22,8 +22,8 @@ struct BlueGreenFixture {
     green: String,
 }
 
-fn owner() -> ResourceOwner {
-    ResourceOwner {
+fn owner() -> RegionAccount {
+    RegionAccount {
         region: "us-east-1".parse().unwrap(),
         account: Default::default(),
     }
@@ -61,13 +61,13 @@ impl BlueGreenFixture {
         scene
     }
 
-    fn pair(&self) -> Option<BlueGreenPair> {
+    fn pair(&self) -> Option<LoadedBlueGreenDeployment> {
         let view = self.world.catalog.view();
         let stored = view.list::<BlueGreenDeployment>().unwrap().pop()?;
-        Some(BlueGreenPair::read(view, stored).unwrap())
+        Some(LoadedBlueGreenDeployment::read(view, stored).unwrap())
     }
 
-    fn edit(&self, edit: impl FnOnce(&mut BlueGreenPair)) -> Txn {
+    fn edit(&self, edit: impl FnOnce(&mut LoadedBlueGreenDeployment)) -> Txn {
         let pair = self.pair().unwrap();
         let mut next = pair.clone();
         edit(&mut next);
@@ -75,7 +75,7 @@ impl BlueGreenFixture {
             .unwrap()
     }
 
-    async fn change(&self, edit: impl FnOnce(&mut BlueGreenPair)) {
+    async fn change(&self, edit: impl FnOnce(&mut LoadedBlueGreenDeployment)) {
         self.world.catalog.commit(self.edit(edit)).await.unwrap();
     }
 
@@ -89,11 +89,11 @@ impl BlueGreenFixture {
         Some(self.pair()?.stage().clone())
     }
 
-    async fn access(&self, name: &str) -> ClientAccess {
+    async fn access(&self, name: &str) -> ClientAccessLevel {
         self.world.instance(name).await.access
     }
 
-    async fn accesses(&self) -> [ClientAccess; 2] {
+    async fn accesses(&self) -> [ClientAccessLevel; 2] {
         [self.access("shop").await, self.access(&self.green).await]
     }
 
@@ -141,7 +141,7 @@ async fn a_late_switchover_is_canceled_and_ends_its_drain() {
 #[tokio::test]
 async fn scans_do_not_count_against_the_timeout() {
     let scene = BlueGreenFixture::at(BlueGreenStage::Comparing(NOW)).await;
-    let scan = |pair: &mut BlueGreenPair| pair.stored.record.scan_ms = LATER.0 - NOW.0;
+    let scan = |pair: &mut LoadedBlueGreenDeployment| pair.stored.record.scan_ms = LATER.0 - NOW.0;
     scene.change(scan).await;
     assert_eq!(
         scene.decide(NOW).await,
@@ -195,7 +195,9 @@ async fn the_blue_side_opens_if_the_green_one_is_deleted() {
         let scene = BlueGreenFixture::at(stage).await;
         scene
             .world
-            .change(&scene.green, |it| it.desired = DesiredState::Deleted)
+            .change(&scene.green, |it| {
+                it.desired = DesiredInstanceState::Deleted
+            })
             .await;
         assert!(matches!(
             scene.decide(NOW).await,

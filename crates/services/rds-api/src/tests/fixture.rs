@@ -14,8 +14,10 @@ use quorate_rds::fixture::{host, make_available};
 use quorate_rds::log_file_rpc::{
     LogFileClient, LogFileOwner, LogFileRequest, LogFileResponse, read_logs,
 };
-use quorate_rds::model::{EngineParameters, Instance, ParameterContext, ParameterSpec};
-use quorate_wire::service::{AwsService, VerifiedCall};
+use quorate_rds::model::{
+    Instance, ParameterApplyContext, ParameterSpec, SupportedEngineParameters,
+};
+use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
 use crate::{RdsRegion, rds_service};
 
@@ -166,12 +168,12 @@ impl ApiFixture {
     pub(crate) fn over(catalog: Catalog) -> ApiFixture {
         let nodes = Arc::new(FakeNodeLogs(tempfile::tempdir().unwrap()));
         let region = RdsRegion {
-            links: quorate_control::RegionLinks::new(catalog.view().clone()),
+            links: quorate_control::CrossRegionCaller::new(catalog.view().clone()),
             logs: nodes.clone(),
             name: "us-east-1".parse().unwrap(),
             zones: ZONES.iter().map(|zone| zone.parse().unwrap()).collect(),
             catalog: catalog.clone(),
-            window_hour: quorate_base::BackupWindowHour::default(),
+            window_hour: quorate_base::DefaultBackupWindowHour::default(),
             endpoint_address: [127, 0, 0, 1].into(),
             endpoint_host: Default::default(),
             subnets: None,
@@ -192,7 +194,7 @@ impl ApiFixture {
 
     /// Calls the RDS API in `region`, and returns the response's HTTP status and parsed XML.
     pub(crate) async fn call_in(&self, region: &str, body: &str) -> (u16, XmlTestElement) {
-        let call = VerifiedCall {
+        let call = AuthenticatedApiCall {
             region: region.parse().unwrap(),
             account: quorate_base::AccountId::default(),
             access_key: "AKIATEST".into(),
@@ -246,7 +248,7 @@ impl ApiFixture {
     }
 }
 
-pub(crate) fn parameters() -> EngineParameters {
+pub(crate) fn parameters() -> SupportedEngineParameters {
     let spec = |name: &str, context, data_type: &str, range: Option<(&str, &str)>| ParameterSpec {
         name: name.into(),
         context,
@@ -256,8 +258,8 @@ pub(crate) fn parameters() -> EngineParameters {
         default: String::new(),
         description: format!("About {name}."),
     };
-    use ParameterContext::{Internal, Reload, Start};
-    EngineParameters {
+    use ParameterApplyContext::{Internal, Reload, Start};
+    SupportedEngineParameters {
         parameters: vec![
             spec("block_size", Internal, "integer", None),
             spec("DateStyle", Reload, "string", None),

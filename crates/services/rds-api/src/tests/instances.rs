@@ -1,7 +1,7 @@
 //! Tests of RDS's API actions that create and describe DB instances, and change their lifecycle state.
 
 use quorate_control::Endpoint;
-use quorate_rds::model::{DesiredState, InstanceOperation, InstanceStatus};
+use quorate_rds::model::{DesiredInstanceState, InstanceStatus, QueuedInstanceOperation};
 
 use super::fixture::{ApiFixture, CREATE};
 
@@ -20,7 +20,7 @@ async fn creation_writes_an_intent_and_an_endpoint_together() {
     assert!(!format!("{answer:?}").contains("secret99"));
 
     let instance = world.instance("orders").await;
-    assert_eq!(instance.desired, DesiredState::Running);
+    assert_eq!(instance.desired, DesiredInstanceState::Running);
     assert_eq!(instance.settings.parameter_group, "default.postgres16");
     assert!(instance.resource_id.starts_with("db-") && instance.resource_id.len() == 29);
     let endpoint = world
@@ -248,7 +248,10 @@ async fn orders_show_in_the_status_at_once() {
         .await;
     let instance = world.instance("one").await;
     assert_eq!(instance.status, InstanceStatus::Rebooting);
-    assert_eq!(instance.order, Some(InstanceOperation::RebootWithFailover));
+    assert_eq!(
+        instance.order,
+        Some(QueuedInstanceOperation::RebootWithFailover)
+    );
     let (_, code, _) = world
         .refused("Action=RebootDBInstance&DBInstanceIdentifier=one")
         .await;
@@ -258,7 +261,10 @@ async fn orders_show_in_the_status_at_once() {
     world
         .ok("Action=StopDBInstance&DBInstanceIdentifier=one")
         .await;
-    assert_eq!(world.instance("one").await.desired, DesiredState::Stopped);
+    assert_eq!(
+        world.instance("one").await.desired,
+        DesiredInstanceState::Stopped
+    );
     assert_eq!(
         world
             .refused("Action=StartDBInstance&DBInstanceIdentifier=one")

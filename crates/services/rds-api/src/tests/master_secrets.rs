@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method};
 use quorate_base::UnixMillis;
+use quorate_rds::master_secrets::MasterSecretOwners;
 use quorate_rds::model::{Instance, MasterUserSecret};
-use quorate_rds::secrets::MasterSecretOwners;
 use quorate_secrets::{SecretsController, SecretsService};
 use serde_json::{Value, json};
 
-use quorate_wire::service::{AwsService, VerifiedCall};
+use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
 use crate::tests::fixture::ApiFixture;
 
@@ -25,7 +25,7 @@ async fn call(world: &ApiFixture, operation: &str, body: Value) -> (u16, Value) 
         false,
     );
     let target = HeaderValue::try_from(format!("secretsmanager.{operation}")).unwrap();
-    let call = VerifiedCall {
+    let call = AuthenticatedApiCall {
         region: "us-east-1".parse().unwrap(),
         account: quorate_base::AccountId::default(),
         access_key: "AKIATEST".into(),

@@ -2,7 +2,7 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
-use quorate_rds::model::{Event, EventCategory, EventSource};
+use quorate_rds::model::{Event, EventCategory, RdsEventSourceType};
 
 use super::fixture::ApiFixture;
 
@@ -87,7 +87,7 @@ async fn events_are_found_by_source_category_and_time() {
     {
         let event = Event {
             at: UnixMillis(at),
-            source: EventSource::DbInstance,
+            source: RdsEventSourceType::DbInstance,
             source_id: id.into(),
             source_arn: format!("arn:aws:rds:us-east-1:123456789012:db:{id}"),
             message: format!("event {n}"),

@@ -1,6 +1,6 @@
 //! Tests of the RDS API for read replicas: creation, limits and promotion.
 
-use quorate_rds::model::InstanceOperation;
+use quorate_rds::model::QueuedInstanceOperation;
 
 use super::fixture::ApiFixture;
 
@@ -131,6 +131,6 @@ async fn promotion_is_an_order_for_replicas_alone() {
         .await;
     assert_eq!(answer.text("DBInstanceStatus"), Some("modifying"));
     let copy = world.instance("copy").await;
-    assert_eq!(copy.order, Some(InstanceOperation::Promote));
+    assert_eq!(copy.order, Some(QueuedInstanceOperation::Promote));
     assert_eq!(copy.settings.backup_retention_days, 3);
 }

@@ -2,7 +2,7 @@
 
 use quorate_control::{StoredRecord, Txn};
 use quorate_rds::model::SnapshotStatus;
-use quorate_rds::model::{DesiredState, InstanceStatus, Snapshot, SnapshotObject};
+use quorate_rds::model::{DesiredInstanceState, InstanceStatus, Snapshot, SnapshotObject};
 
 use crate::tests::fixture::ApiFixture;
 
@@ -180,7 +180,7 @@ async fn an_instance_that_leaves_a_snapshot_waits_for_it() {
     let instance = world.instance("one").await;
     assert_eq!(
         (instance.desired, instance.final_snapshot.as_deref()),
-        (DesiredState::Running, Some("last"))
+        (DesiredInstanceState::Running, Some("last"))
     );
     let (_, code, _) = world
         .refused(&format!("{delete}&SkipFinalSnapshot=true"))

@@ -5,22 +5,23 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{
-    CatalogError, Controller, Endpoint, NodeRoster, PlannedChange, Txn, View, key_of,
+    CatalogError, Controller, Endpoint, NodeRoster, PlannedCatalogChange, Txn, View, key_of,
 };
 
 use super::{
-    BlueGreenDeployment, BlueGreenPair, BlueGreenSide, BlueGreenSideState, BlueGreenStage, rename,
+    BlueGreenDatabase, BlueGreenDeployment, BlueGreenSideState, BlueGreenStage,
+    LoadedBlueGreenDeployment, rename,
 };
 use crate::clusters::model::Cluster;
 use crate::clusters::transitions::member_endpoint_id;
-use crate::events::ResourceOwner;
-use crate::model::{ClientAccess, Instance};
+use crate::desired_parameters::{WRITABLE, replica_settings};
+use crate::events::RegionAccount;
+use crate::model::{ClientAccessLevel, Instance};
 use crate::offerings::is_major_upgrade;
-use crate::parameters::{WRITABLE, replica_settings};
 
 /// The controller of blue/green deployments, which advances them through their stages.
 pub struct BlueGreenController {
-    owner: ResourceOwner,
+    owner: RegionAccount,
     is_switching: bool,
 }
 
@@ -29,7 +30,7 @@ impl Controller for BlueGreenController {
         &mut self,
         view: &View,
         _roster: NodeRoster,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let deployments = view.list::<BlueGreenDeployment>()?;
         let mut plans = Vec::new();
         self.is_switching = deployments.iter().any(|it| it.record.stage.is_switching());
@@ -39,8 +40,12 @@ impl Controller for BlueGreenController {
                 stored.record.name, stored.record.stage
             );
             plans.extend(
-                self.decide(view, &BlueGreenPair::read(view, stored)?, UnixMillis::now())?
-                    .map(|txn| PlannedChange { txn, what }),
+                self.decide(
+                    view,
+                    &LoadedBlueGreenDeployment::read(view, stored)?,
+                    UnixMillis::now(),
+                )?
+                .map(|txn| PlannedCatalogChange { txn, what }),
             );
         }
         Ok(plans)
@@ -61,7 +66,7 @@ impl Controller for BlueGreenController {
 
 impl BlueGreenController {
     /// A controller for this region.
-    pub fn new(owner: ResourceOwner) -> BlueGreenController {
+    pub fn new(owner: RegionAccount) -> BlueGreenController {
         BlueGreenController {
             owner,
             is_switching: false,
@@ -72,7 +77,7 @@ impl BlueGreenController {
     pub fn decide(
         &self,
         view: &View,
-        pair: &BlueGreenPair,
+        pair: &LoadedBlueGreenDeployment,
         now: UnixMillis,
     ) -> Result<Option<Txn>, CatalogError> {
         let mut next = pair.clone();
@@ -122,10 +127,10 @@ impl BlueGreenController {
 }
 
 /// The transaction that removes a blue/green deployment's record. Its remaining sides become ordinary databases.
-fn removal(view: &View, pair: &BlueGreenPair) -> Result<Option<Txn>, CatalogError> {
+fn removal(view: &View, pair: &LoadedBlueGreenDeployment) -> Result<Option<Txn>, CatalogError> {
     let deployment = &pair.stored.record;
-    let is_done = |side: &Option<BlueGreenSide>, state: &BlueGreenSideState| {
-        state.is_unlinked || side.as_ref().is_none_or(BlueGreenSide::is_replica)
+    let is_done = |side: &Option<BlueGreenDatabase>, state: &BlueGreenSideState| {
+        state.is_unlinked || side.as_ref().is_none_or(BlueGreenDatabase::is_replica)
     };
     if !is_done(&pair.blue, &deployment.blue) || !is_done(&pair.green, &deployment.green) {
         return Ok(None);
@@ -139,7 +144,7 @@ fn removal(view: &View, pair: &BlueGreenPair) -> Result<Option<Txn>, CatalogErro
     });
     for side in pair.blue.iter().chain(&pair.green) {
         let mut opened = side.clone();
-        opened.set_access(ClientAccess::Open);
+        opened.set_access(ClientAccessLevel::Open);
         txn = side.write(view, txn, &opened)?;
     }
     Ok(Some(txn))

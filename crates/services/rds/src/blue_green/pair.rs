@@ -3,32 +3,32 @@
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, StoredRecord, Txn, View};
 
-use super::{BlueGreenDeployment, BlueGreenSide, BlueGreenStage};
-use crate::events::{ResourceOwner, cluster_event, instance_event};
-use crate::model::{ClientAccess, EventCategory, Instance};
-use crate::parameters::lost_replica_settings;
+use super::{BlueGreenDatabase, BlueGreenDeployment, BlueGreenStage};
+use crate::desired_parameters::lost_replica_settings;
+use crate::events::{RegionAccount, cluster_event, instance_event};
+use crate::model::{ClientAccessLevel, EventCategory, Instance};
 use crate::proxies::ProxyDrainRequest;
 
 /// A blue/green deployment with its blue and green databases (sides). A side is none once it is deleted.
 #[derive(Debug, Clone, PartialEq)]
-pub struct BlueGreenPair {
+pub struct LoadedBlueGreenDeployment {
     /// The deployment's record.
     pub stored: StoredRecord<BlueGreenDeployment>,
     /// The database that serves before the switchover.
-    pub blue: Option<BlueGreenSide>,
+    pub blue: Option<BlueGreenDatabase>,
     /// The database that serves after the switchover.
-    pub green: Option<BlueGreenSide>,
+    pub green: Option<BlueGreenDatabase>,
 }
 
-impl BlueGreenPair {
+impl LoadedBlueGreenDeployment {
     /// Looks up a deployment's two sides.
     pub fn read(
         view: &View,
         stored: StoredRecord<BlueGreenDeployment>,
-    ) -> Result<BlueGreenPair, CatalogError> {
-        Ok(BlueGreenPair {
-            blue: BlueGreenSide::find(view, &stored.record.blue.resource_id)?,
-            green: BlueGreenSide::find(view, &stored.record.green.resource_id)?,
+    ) -> Result<LoadedBlueGreenDeployment, CatalogError> {
+        Ok(LoadedBlueGreenDeployment {
+            blue: BlueGreenDatabase::find(view, &stored.record.blue.resource_id)?,
+            green: BlueGreenDatabase::find(view, &stored.record.green.resource_id)?,
             stored,
         })
     }
@@ -39,7 +39,7 @@ impl BlueGreenPair {
     }
 
     /// The blue and the green side, while both exist.
-    pub fn sides(&self) -> Option<(&BlueGreenSide, &BlueGreenSide)> {
+    pub fn sides(&self) -> Option<(&BlueGreenDatabase, &BlueGreenDatabase)> {
         self.blue.as_ref().zip(self.green.as_ref())
     }
 
@@ -62,7 +62,7 @@ impl BlueGreenPair {
     /// Enters a deployment stage, and sets each side's client access for it.
     pub fn enter(&mut self, stage: BlueGreenStage) {
         self.stored.record.scan_ms = 0;
-        use ClientAccess::{Closed, Open, ReadOnly};
+        use ClientAccessLevel::{Closed, Open, ReadOnly};
         let accesses = match stage {
             BlueGreenStage::Comparing(_) => Some([Open, Closed]),
             BlueGreenStage::Closed(..) => Some([Closed, Closed]),
@@ -139,9 +139,9 @@ impl BlueGreenPair {
     pub fn write(
         &self,
         view: &View,
-        owner: &ResourceOwner,
+        owner: &RegionAccount,
         mut txn: Txn,
-        next: &BlueGreenPair,
+        next: &LoadedBlueGreenDeployment,
     ) -> Result<Txn, CatalogError> {
         for (before, after) in [(&self.blue, &next.blue), (&self.green, &next.green)] {
             if let Some((before, after)) = before.as_ref().zip(after.as_ref()) {
@@ -174,9 +174,9 @@ impl BlueGreenPair {
     }
 
     /// Adds an event about the blue/green deployment to the transaction, under the blue side's name, which applications use.
-    pub(super) fn add_event(&self, owner: &ResourceOwner, txn: Txn, news: &str) -> Txn {
+    pub(super) fn add_event(&self, owner: &RegionAccount, txn: Txn, news: &str) -> Txn {
         let Some(blue) = &self.blue else { return txn };
-        let event = if matches!(blue, BlueGreenSide::Instance(_)) {
+        let event = if matches!(blue, BlueGreenDatabase::Instance(_)) {
             instance_event
         } else {
             cluster_event

@@ -2,16 +2,20 @@
 
 use quorate_control::{StoredRecord, Txn};
 
-use super::{BlueGreenPair, BlueGreenSide, GreenSettings};
-use crate::clusters::model::{ClusterStatus, ClusterUpgrade, MemberNameRecord, MemberOperation};
-use crate::model::{Instance, InstanceOperation, InstanceStatus, MajorUpgrade};
+use super::{BlueGreenDatabase, GreenSettings, LoadedBlueGreenDeployment};
+use crate::clusters::model::{
+    ClusterMajorUpgrade, ClusterStatus, MemberIdentifierIndex, QueuedMemberOperation,
+};
+use crate::model::{Instance, InstanceStatus, MajorUpgrade, QueuedInstanceOperation};
 
-impl BlueGreenSide {
+impl BlueGreenDatabase {
     /// Orders the end of this side's physical replication.
     pub fn promote(&mut self) {
         match self {
-            BlueGreenSide::Instance(it) => it.record.order = Some(InstanceOperation::Promote),
-            BlueGreenSide::Cluster(it) => {
+            BlueGreenDatabase::Instance(it) => {
+                it.record.order = Some(QueuedInstanceOperation::Promote)
+            }
+            BlueGreenDatabase::Cluster(it) => {
                 it.record
                     .replicates
                     .iter_mut()
@@ -25,7 +29,7 @@ impl BlueGreenSide {
     pub fn upgrade(&mut self, target: GreenSettings) {
         let version = Some(target.version.clone()).filter(|version| version != self.engine().1);
         match self {
-            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
+            BlueGreenDatabase::Instance(StoredRecord { record, .. }) => {
                 let pending = &mut record.pending;
                 // Always set a pending instance class, even an unchanged one. That restarts the engine, which applies its static
                 // parameters.
@@ -38,7 +42,7 @@ impl BlueGreenSide {
                     record.settings.parameter_group = target.instance_group;
                 }
             }
-            BlueGreenSide::Cluster(StoredRecord { record, .. }) => {
+            BlueGreenDatabase::Cluster(StoredRecord { record, .. }) => {
                 let group = target
                     .cluster_group
                     .unwrap_or_else(|| record.settings.parameter_group.clone());
@@ -48,14 +52,14 @@ impl BlueGreenSide {
                     if !target.is_major {
                         (member.parameter_group, member.order, member.status) = (
                             target.instance_group.clone(),
-                            Some(MemberOperation::Reboot),
+                            Some(QueuedMemberOperation::Reboot),
                             InstanceStatus::Modifying,
                         );
                     }
                 }
                 if target.is_major {
                     let major = MajorUpgrade::new(target.version, target.version_asked, group);
-                    record.pending.upgrade = Some(ClusterUpgrade {
+                    record.pending.upgrade = Some(ClusterMajorUpgrade {
                         major,
                         member_group: Some(target.instance_group),
                         is_of_restore: false,
@@ -71,14 +75,14 @@ impl BlueGreenSide {
     }
 }
 
-impl BlueGreenPair {
+impl LoadedBlueGreenDeployment {
     /// Gives a blue/green deployment's green side a standby, backups, replicas and readers like the blue side's. Returns a
     /// transaction with the additional records.
     pub(super) fn complete_green(&mut self) -> Txn {
         let deployment = &mut self.stored.record;
         let mut txn = Txn::new();
         match (&self.blue, &mut self.green) {
-            (Some(BlueGreenSide::Instance(blue)), Some(BlueGreenSide::Instance(green))) => {
+            (Some(BlueGreenDatabase::Instance(blue)), Some(BlueGreenDatabase::Instance(green))) => {
                 let settings = &mut green.record.settings;
                 (settings.multi_az, settings.backup_retention_days) = (
                     blue.record.settings.multi_az,
@@ -96,15 +100,15 @@ impl BlueGreenPair {
                     );
                     txn = txn
                         .insert(&name, &replica)
-                        .require_absent::<MemberNameRecord>(&name);
+                        .require_absent::<MemberIdentifierIndex>(&name);
                 }
             }
-            (_, Some(BlueGreenSide::Cluster(green))) => {
+            (_, Some(BlueGreenDatabase::Cluster(green))) => {
                 for (name, reader) in std::mem::take(&mut deployment.later_readers) {
                     txn = txn
                         .insert(
                             &name,
-                            &MemberNameRecord {
+                            &MemberIdentifierIndex {
                                 cluster: green.record.resource_id.clone(),
                             },
                         )

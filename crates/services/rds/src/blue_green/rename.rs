@@ -5,8 +5,8 @@ use std::mem::swap;
 
 use quorate_control::{CatalogError, Endpoint, StoredRecord, Txn, View};
 
-use super::{BlueGreenDeployment, BlueGreenSide};
-use crate::clusters::model::{Cluster, MemberNameRecord};
+use super::{BlueGreenDatabase, BlueGreenDeployment};
+use crate::clusters::model::{Cluster, MemberIdentifierIndex};
 use crate::clusters::transitions::{endpoints, member_endpoint_id, write_endpoints};
 use crate::model::{Instance, id_of_cluster};
 use crate::proxies::Proxy;
@@ -15,8 +15,8 @@ use crate::proxies::Proxy;
 pub(super) fn exchange(
     view: &View,
     deployment: &BlueGreenDeployment,
-    blue: &BlueGreenSide,
-    green: &BlueGreenSide,
+    blue: &BlueGreenDatabase,
+    green: &BlueGreenDatabase,
 ) -> Result<(Txn, String), CatalogError> {
     let names = [blue.parts(view)?, vec![blue.name().to_owned()]].concat();
     let is_free = |name: String| {
@@ -24,7 +24,7 @@ pub(super) fn exchange(
             view.revision_of::<Instance>(&name),
             view.revision_of::<Instance>(&id_of_cluster(&name)),
             view.revision_of::<Cluster>(&name),
-            view.revision_of::<MemberNameRecord>(&name),
+            view.revision_of::<MemberIdentifierIndex>(&name),
         ]
         .iter()
         .all(Option::is_none)
@@ -36,10 +36,10 @@ pub(super) fn exchange(
     let txn = Proxy::retarget(view, Txn::new(), blue.resource_id(), green.resource_id())?;
     let old_name = format!("{}{old}", blue.name());
     let txn = match (blue, green) {
-        (BlueGreenSide::Cluster(blue), BlueGreenSide::Cluster(green)) => {
+        (BlueGreenDatabase::Cluster(blue), BlueGreenDatabase::Cluster(green)) => {
             clusters(txn, deployment, blue, green, &old)
         }
-        (BlueGreenSide::Instance(primary), BlueGreenSide::Instance(successor)) => {
+        (BlueGreenDatabase::Instance(primary), BlueGreenDatabase::Instance(successor)) => {
             let mut txn = instances(view, txn, primary.clone(), successor.clone(), &old)?;
             let mut left = Vec::new();
             let mut theirs = green.replicas(view)?;
@@ -141,16 +141,16 @@ fn clusters(
         from.rename_member(name, &old_name);
         to.rename_member(&green_name, name);
         txn = txn
-            .discard::<MemberNameRecord>(&green_name)
+            .discard::<MemberIdentifierIndex>(&green_name)
             .put(
                 name,
-                &MemberNameRecord {
+                &MemberIdentifierIndex {
                     cluster: to.resource_id.clone(),
                 },
             )
             .insert(
                 &old_name,
-                &MemberNameRecord {
+                &MemberIdentifierIndex {
                     cluster: from.resource_id.clone(),
                 },
             );

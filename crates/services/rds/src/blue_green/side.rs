@@ -5,20 +5,20 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, NodeId};
 use quorate_control::{CatalogError, Endpoint, StoredRecord, Txn, View};
 
+use crate::clusters::member_parameters::{member_parameters, merge_groups};
 use crate::clusters::model::{Cluster, ClusterParameterGroup, ClusterStatus};
-use crate::clusters::parameters::{member_parameters, merge_groups};
 use crate::clusters::transitions::{self, member_endpoint_id};
+use crate::desired_parameters::DesiredParameters;
 use crate::model::{
-    ClientAccess, CrossRegionFollower, DesiredState, Instance, InstanceStatus, ParameterGroup,
-    PasswordVerifier,
+    ClientAccessLevel, DesiredInstanceState, Instance, InstanceStatus, ParameterGroup,
+    PasswordVerifier, RemoteFollowerRegistration,
 };
-use crate::parameters::DesiredParameters;
 use crate::proxies::PlannedInterruption;
 
 /// The blue or the green database of a deployment.
 #[derive(Debug, Clone, PartialEq)]
 #[allow(clippy::large_enum_variant, reason = "both are large")]
-pub enum BlueGreenSide {
+pub enum BlueGreenDatabase {
     /// A DB instance.
     Instance(StoredRecord<Instance>),
     /// An Aurora cluster.
@@ -29,8 +29,8 @@ pub enum BlueGreenSide {
 macro_rules! either {
     ($side:expr, $stored:ident => $value:expr) => {
         match $side {
-            BlueGreenSide::Instance($stored) => $value,
-            BlueGreenSide::Cluster($stored) => $value,
+            BlueGreenDatabase::Instance($stored) => $value,
+            BlueGreenDatabase::Cluster($stored) => $value,
         }
     };
 }
@@ -48,12 +48,12 @@ pub struct BlueGreenWriter {
     pub epoch: Epoch,
 }
 
-impl BlueGreenSide {
+impl BlueGreenDatabase {
     /// Finds a blue/green deployment's side, an instance or a cluster, by resource id; none once its deletion has begun.
     pub(crate) fn find(
         view: &View,
         resource_id: &str,
-    ) -> Result<Option<BlueGreenSide>, CatalogError> {
+    ) -> Result<Option<BlueGreenDatabase>, CatalogError> {
         let instance = view
             .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
             .pop();
@@ -61,9 +61,9 @@ impl BlueGreenSide {
             .lookup(resource_id, |it: &Cluster| it.resource_id == resource_id)?
             .pop();
         Ok(instance
-            .map(BlueGreenSide::Instance)
-            .or(cluster.map(BlueGreenSide::Cluster))
-            .filter(|side| either!(side, it => it.record.desired != DesiredState::Deleted)))
+            .map(BlueGreenDatabase::Instance)
+            .or(cluster.map(BlueGreenDatabase::Cluster))
+            .filter(|side| either!(side, it => it.record.desired != DesiredInstanceState::Deleted)))
     }
 
     /// The identifier of the instance or cluster.
@@ -78,7 +78,7 @@ impl BlueGreenSide {
 
     /// The resource type in this database's ARN: `db` or `cluster`.
     pub fn kind(&self) -> &'static str {
-        if matches!(self, BlueGreenSide::Instance(_)) {
+        if matches!(self, BlueGreenDatabase::Instance(_)) {
             "db"
         } else {
             "cluster"
@@ -99,16 +99,17 @@ impl BlueGreenSide {
         either!(self, it => it.record.settings.master_verifier = verifier);
     }
 
-    pub(crate) fn set_access(&mut self, access: ClientAccess) {
+    pub(crate) fn set_access(&mut self, access: ClientAccessLevel) {
         either!(self, it => it.record.access = access);
     }
 
     /// The side's writer, while it serves.
     pub fn writer(&self) -> Option<BlueGreenWriter> {
         match self {
-            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
-                let topology = Some(&record.topology)
-                    .filter(|it| it.is_serving() && record.desired == DesiredState::Running)?;
+            BlueGreenDatabase::Instance(StoredRecord { record, .. }) => {
+                let topology = Some(&record.topology).filter(|it| {
+                    it.is_serving() && record.desired == DesiredInstanceState::Running
+                })?;
                 Some(BlueGreenWriter {
                     node: topology.primary.clone()?,
                     member: record.resource_id.clone(),
@@ -116,7 +117,7 @@ impl BlueGreenSide {
                     epoch: topology.epoch,
                 })
             }
-            BlueGreenSide::Cluster(StoredRecord { record, .. }) => {
+            BlueGreenDatabase::Cluster(StoredRecord { record, .. }) => {
                 let member = record.writer_member().filter(|_| record.writer_runs())?;
                 Some(BlueGreenWriter {
                     node: member.node.clone()?,
@@ -131,26 +132,26 @@ impl BlueGreenSide {
     /// Whether this side still replicates physically from a source.
     pub fn is_replica(&self) -> bool {
         match self {
-            BlueGreenSide::Instance(it) => it.record.source.is_some(),
-            BlueGreenSide::Cluster(it) => it.record.replicates.is_some(),
+            BlueGreenDatabase::Instance(it) => it.record.source.is_some(),
+            BlueGreenDatabase::Cluster(it) => it.record.replicates.is_some(),
         }
     }
 
     /// Whether this side is an instance that has or wants a standby.
     pub fn has_standby(&self) -> bool {
-        matches!(self, BlueGreenSide::Instance(it) if it.record.settings.multi_az || it.record.topology.standby().is_some())
+        matches!(self, BlueGreenDatabase::Instance(it) if it.record.settings.multi_az || it.record.topology.standby().is_some())
     }
 
     /// Whether this blue or green database is available, with no change due or in progress.
     pub fn is_settled(&self) -> bool {
         match self {
-            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
+            BlueGreenDatabase::Instance(StoredRecord { record, .. }) => {
                 record.status == InstanceStatus::Available
                     && record.order.is_none()
                     && record.upgrade.is_none()
                     && (record.pending.is_empty() || !record.pending.apply_now)
             }
-            BlueGreenSide::Cluster(StoredRecord { record, .. }) => {
+            BlueGreenDatabase::Cluster(StoredRecord { record, .. }) => {
                 matches!(
                     record.status,
                     ClusterStatus::Available | ClusterStatus::BackingUp
@@ -173,8 +174,8 @@ impl BlueGreenSide {
             )
         };
         match self {
-            BlueGreenSide::Instance(it) => is_failure(it.record.status),
-            BlueGreenSide::Cluster(it) => {
+            BlueGreenDatabase::Instance(it) => is_failure(it.record.status),
+            BlueGreenDatabase::Cluster(it) => {
                 it.record.status == ClusterStatus::IncompatibleRestore
                     || it.record.members.values().any(|it| is_failure(it.status))
             }
@@ -185,10 +186,10 @@ impl BlueGreenSide {
     /// statistics.
     pub fn is_complete(&self, view: &View) -> Result<bool, CatalogError> {
         let is_ready = match self {
-            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
+            BlueGreenDatabase::Instance(StoredRecord { record, .. }) => {
                 !record.was_upgraded && (record.topology.in_sync || !record.settings.multi_az)
             }
-            BlueGreenSide::Cluster(it) => !it.record.upgrades.unfinished,
+            BlueGreenDatabase::Cluster(it) => !it.record.upgrades.unfinished,
         };
         Ok(is_ready
             && self.is_settled()
@@ -200,7 +201,7 @@ impl BlueGreenSide {
 
     /// An instance's read replicas in this region.
     pub fn replicas(&self, view: &View) -> Result<Vec<StoredRecord<Instance>>, CatalogError> {
-        let BlueGreenSide::Instance(source) = self else {
+        let BlueGreenDatabase::Instance(source) = self else {
             return Ok(Vec::new());
         };
         view.lookup(&source.id, |it: &Instance| {
@@ -211,10 +212,10 @@ impl BlueGreenSide {
     /// The identifiers of this blue or green database's read replicas, or of its DB instances if it is a cluster.
     pub fn parts(&self, view: &View) -> Result<Vec<String>, CatalogError> {
         Ok(match self {
-            BlueGreenSide::Instance(_) => {
+            BlueGreenDatabase::Instance(_) => {
                 self.replicas(view)?.into_iter().map(|it| it.id).collect()
             }
-            BlueGreenSide::Cluster(it) => it.record.members.keys().cloned().collect(),
+            BlueGreenDatabase::Cluster(it) => it.record.members.keys().cloned().collect(),
         })
     }
 
@@ -225,9 +226,9 @@ impl BlueGreenSide {
             id == self.resource_id() || replicas.iter().any(|it| it.record.resource_id == id)
         };
         Ok(
-            matches!(self, BlueGreenSide::Cluster(it) if it.record.global.is_some())
+            matches!(self, BlueGreenDatabase::Cluster(it) if it.record.global.is_some())
                 || view
-                    .find(|it: &CrossRegionFollower| is_own(&it.source))?
+                    .find(|it: &RemoteFollowerRegistration| is_own(&it.source))?
                     .is_some()
                 || view
                     .find(|it: &Cluster| it.followed().is_some_and(is_own))?
@@ -251,14 +252,14 @@ impl BlueGreenSide {
         let mut is_in_force = self.writer().is_some()
             && either!(self, it => it.record.credentials_applied == Some(self.master().1.fingerprint()));
         match self {
-            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
+            BlueGreenDatabase::Instance(StoredRecord { record, .. }) => {
                 is_in_force &= DesiredParameters::of(
                     record,
                     group(&record.settings.parameter_group)?.as_ref(),
                 )
                 .is_ok_and(|it| it.digest() == record.parameters_applied.digest);
             }
-            BlueGreenSide::Cluster(StoredRecord { record, .. }) => {
+            BlueGreenDatabase::Cluster(StoredRecord { record, .. }) => {
                 let shared = view
                     .read::<ClusterParameterGroup>(&record.settings.parameter_group)?
                     .map(|it| it.record);
@@ -276,8 +277,8 @@ impl BlueGreenSide {
     /// The interruption that a switchover causes for this side's proxies.
     pub fn interruption(&self) -> PlannedInterruption {
         match self {
-            BlueGreenSide::Instance(it) => PlannedInterruption::failover(&it.record),
-            BlueGreenSide::Cluster(it) => {
+            BlueGreenDatabase::Instance(it) => PlannedInterruption::failover(&it.record),
+            BlueGreenDatabase::Cluster(it) => {
                 PlannedInterruption::of_members(&it.record, it.record.members.values())
             }
         }
@@ -288,16 +289,16 @@ impl BlueGreenSide {
         &self,
         view: &View,
         txn: Txn,
-        changed: &BlueGreenSide,
+        changed: &BlueGreenDatabase,
     ) -> Result<Txn, CatalogError> {
         Ok(match (self, changed) {
             _ if self == changed => either!(self, it => txn.require(it)),
-            (BlueGreenSide::Cluster(before), BlueGreenSide::Cluster(after)) => {
+            (BlueGreenDatabase::Cluster(before), BlueGreenDatabase::Cluster(after)) => {
                 transitions::change_in(txn, before, &after.record)
             }
             (
-                BlueGreenSide::Instance(before),
-                BlueGreenSide::Instance(StoredRecord { record, .. }),
+                BlueGreenDatabase::Instance(before),
+                BlueGreenDatabase::Instance(StoredRecord { record, .. }),
             ) => {
                 let endpoint = view.read::<Endpoint>(&member_endpoint_id(&before.id))?;
                 endpoint

@@ -9,7 +9,7 @@ use quorate_control::StoredRecord;
 use quorate_volume::protocol::Lsn;
 
 use crate::clusters::model::{
-    Cluster, ClusterBackup, ClusterSnapshot, LogChain, VolumeCopyAttempt,
+    Cluster, ClusterContinuousBackup, ClusterSnapshot, VolumeCopyAttempt, VolumeLogChain,
 };
 use crate::model::SnapshotStatus;
 
@@ -19,7 +19,7 @@ pub const ARCHIVER_PAUSE_MS: u64 = 10_000;
 const ARCHIVER_PAUSES_MAX: u32 = 3;
 /// The next step in assigning a node to archive an Aurora cluster's redo log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ArchiverDecision {
+pub enum ArchiverAssignmentStep {
     /// Leave the archiver as it is, for now.
     Wait,
     /// The current log archiving attempt has ended, for this reason.
@@ -41,14 +41,14 @@ pub fn decide_archiver(
     nodes: &[NodeId],
     alive: &BTreeSet<NodeId>,
     now: UnixMillis,
-) -> ArchiverDecision {
+) -> ArchiverAssignmentStep {
     if let Some(open) = attempt.filter(|attempt| attempt.is_open()) {
         return if !is_wanted {
-            ArchiverDecision::Over(String::from("the log is not archived any more"))
+            ArchiverAssignmentStep::Over(String::from("the log is not archived any more"))
         } else if alive.contains(&open.node) {
-            ArchiverDecision::Wait
+            ArchiverAssignmentStep::Wait
         } else {
-            ArchiverDecision::Over(format!("node {} does not answer", open.node))
+            ArchiverAssignmentStep::Over(format!("node {} does not answer", open.node))
         };
     }
     let is_early = attempt.is_some_and(|last| {
@@ -59,11 +59,11 @@ pub fn decide_archiver(
     let able: Vec<&NodeId> = nodes.iter().filter(|node| alive.contains(node)).collect();
     // Rotate through the nodes: the cause of a failure may be local to one.
     match (number as usize).checked_rem(able.len()) {
-        Some(turn) if is_wanted && !is_early => ArchiverDecision::Begin {
+        Some(turn) if is_wanted && !is_early => ArchiverAssignmentStep::Begin {
             node: able[turn].clone(),
             number: number.saturating_add(1),
         },
-        _ => ArchiverDecision::Wait,
+        _ => ArchiverAssignmentStep::Wait,
     }
 }
 
@@ -87,7 +87,7 @@ pub fn bases_of<'a>(
 
 /// Whether a serverless cluster is paused, and all of its log is archived. Its archiver then has nothing to report.
 #[must_use]
-pub fn is_archived_asleep(cluster: &Cluster, log: &ClusterBackup) -> bool {
+pub fn is_archived_asleep(cluster: &Cluster, log: &ClusterContinuousBackup) -> bool {
     cluster
         .asleep_since()
         .zip(log.open_chain())
@@ -96,7 +96,11 @@ pub fn is_archived_asleep(cluster: &Cluster, log: &ClusterBackup) -> bool {
 
 /// The gapless stretches (chains) of a cluster's archived log. For a paused cluster, the chain that is still open extends to `now`.
 #[must_use]
-pub fn chains_at(cluster: &Cluster, log: &ClusterBackup, now: UnixMillis) -> Vec<LogChain> {
+pub fn chains_at(
+    cluster: &Cluster,
+    log: &ClusterContinuousBackup,
+    now: UnixMillis,
+) -> Vec<VolumeLogChain> {
     let mut chains = log.chains.clone();
     if is_archived_asleep(cluster, log) {
         assert!(record_idle_until(&mut chains, now), "its chain is open");
@@ -109,7 +113,7 @@ pub fn chains_at(cluster: &Cluster, log: &ClusterBackup, now: UnixMillis) -> Vec
 #[must_use]
 pub fn restorable_to(
     cluster: &Cluster,
-    log: Option<&ClusterBackup>,
+    log: Option<&ClusterContinuousBackup>,
     snapshots: &[StoredRecord<ClusterSnapshot>],
     now: UnixMillis,
 ) -> Vec<RestorableRange> {

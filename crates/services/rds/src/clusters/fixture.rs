@@ -6,12 +6,13 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, NodeId, UnixMillis};
 
 use crate::clusters::model::{
-    Cluster, ClusterEndpoints, ClusterMember, ClusterSettings, ClusterStatus, ClusterUpgrades,
-    MemberDesiredState, PendingClusterChanges, PendingMemberChanges,
+    Cluster, ClusterEndpoints, ClusterMember, ClusterSettings, ClusterStatus,
+    ClusterUpgradeHistory, MemberDesiredState, PendingClusterChanges, PendingMemberChanges,
 };
-use crate::model::ClientAccess;
+use crate::model::ClientAccessLevel;
 use crate::model::{
-    DesiredState, InstanceStatus, MemberState, ParameterApplyState, PasswordVerifier, StoredOptions,
+    CopyLifecycleState, DesiredInstanceState, EngineParameterStatus, InstanceStatus,
+    PasswordVerifier, StoredOptions,
 };
 
 /// The creation time of all fixtures.
@@ -52,14 +53,14 @@ pub fn member(number: u16, node: NodeId) -> ClusterMember {
         order: None,
         status: InstanceStatus::Available,
         node: Some(node),
-        state: MemberState::Running,
+        state: CopyLifecycleState::Running,
         address: Some(address(number)),
         following: Some(Epoch(3)),
         incarnation: 1,
         since: NOW,
         endpoint: (10_000 + number).into(),
         tags: Vec::new(),
-        parameters_applied: ParameterApplyState::default(),
+        parameters_applied: EngineParameterStatus::default(),
         pause: None,
         draining: None,
         recorded: StoredOptions::default(),
@@ -107,7 +108,7 @@ pub fn cluster(members: u16) -> Cluster {
         },
         pending: PendingClusterChanges::default(),
         order: None,
-        desired: DesiredState::Running,
+        desired: DesiredInstanceState::Running,
         status: ClusterStatus::Available,
         status_detail: None,
         endpoints: ClusterEndpoints {
@@ -126,13 +127,13 @@ pub fn cluster(members: u16) -> Cluster {
         replicates: None,
         restore: None,
         opened: None,
-        upgrades: ClusterUpgrades::default(),
+        upgrades: ClusterUpgradeHistory::default(),
         credentials_applied: Some(verifier.fingerprint()),
         inherited_password: None,
         unrepeatable_at: None,
         instance_snapshot: None,
         key_lock: None,
-        access: ClientAccess::Open,
+        access: ClientAccessLevel::Open,
         global: None,
         first_resource_id: None,
         members,

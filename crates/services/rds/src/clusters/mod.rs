@@ -7,7 +7,7 @@
 
 pub mod backup;
 pub mod fixture;
+pub mod member_parameters;
 pub mod model;
-pub mod multi_az;
-pub mod parameters;
+pub mod multi_az_endpoints;
 pub mod transitions;

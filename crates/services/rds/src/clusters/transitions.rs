@@ -15,9 +15,12 @@ use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::{Endpoint, StoredRecord, Txn};
 
 use crate::clusters::model::{
-    Cluster, ClusterMember, ClusterUpgrade, MemberDesiredState, MemberOperation, VolumeRecord,
+    Cluster, ClusterMajorUpgrade, ClusterMember, MemberDesiredState, QueuedMemberOperation,
+    VolumeRecord,
 };
-use crate::model::{DesiredState, MasterUserSecret, MemberState, ParameterApplyState};
+use crate::model::{
+    CopyLifecycleState, DesiredInstanceState, EngineParameterStatus, MasterUserSecret,
+};
 use crate::offerings::EngineProgram;
 
 /// Replaces a cluster's record, with the endpoints that differ from those of the record as read.
@@ -79,7 +82,7 @@ pub(crate) fn write_endpoints(
 
 /// The author of a change to a cluster's record: a member, its node and its epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberAtEpoch<'a> {
+pub struct ClusterChangeAuthor<'a> {
     /// The member, by its DB instance identifier.
     pub member: &'a str,
     /// The agent's node.
@@ -97,10 +100,10 @@ pub struct MemberAtEpoch<'a> {
 #[must_use]
 pub fn writer_serves(
     cluster: &Cluster,
-    at: &MemberAtEpoch<'_>,
+    at: &ClusterChangeAuthor<'_>,
     address: SocketAddr,
 ) -> Option<Cluster> {
-    if !cluster.is_writer(at.member) || cluster.desired != DesiredState::Running {
+    if !cluster.is_writer(at.member) || cluster.desired != DesiredInstanceState::Running {
         return None;
     }
     let mut record = running(cluster, at, address)?;
@@ -116,16 +119,20 @@ pub fn writer_serves(
 #[must_use]
 pub fn reader_runs(
     cluster: &Cluster,
-    at: &MemberAtEpoch<'_>,
+    at: &ClusterChangeAuthor<'_>,
     address: SocketAddr,
 ) -> Option<Cluster> {
-    if cluster.is_writer(at.member) || cluster.desired != DesiredState::Running {
+    if cluster.is_writer(at.member) || cluster.desired != DesiredInstanceState::Running {
         return None;
     }
     running(cluster, at, address)
 }
 
-fn running(cluster: &Cluster, at: &MemberAtEpoch<'_>, address: SocketAddr) -> Option<Cluster> {
+fn running(
+    cluster: &Cluster,
+    at: &ClusterChangeAuthor<'_>,
+    address: SocketAddr,
+) -> Option<Cluster> {
     let mut record = cluster.clone();
     let member = member_at(&mut record, at)?;
     if member.desired != MemberDesiredState::Running {
@@ -134,27 +141,31 @@ fn running(cluster: &Cluster, at: &MemberAtEpoch<'_>, address: SocketAddr) -> Op
     member.address = Some(address);
     member.draining = None;
     member.following = Some(at.epoch);
-    set_state(member, MemberState::Running, at.now);
+    set_state(member, CopyLifecycleState::Running, at.now);
     Some(record)
 }
 
 /// Records that a member's engine is not serving: it is being started, mounted or rebuilt. Endpoints stop routing to it. None
 /// when the record says so already, or the member is not on this node at this epoch.
 #[must_use]
-pub fn member_builds(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
-    with_state(cluster, at, MemberState::Building)
+pub fn member_builds(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
+    with_state(cluster, at, CopyLifecycleState::Building)
 }
 
 /// Records that a member's engine was stopped on request, its mount is gone. None as for [`member_builds`].
 #[must_use]
-pub fn member_stopped(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
-    with_state(cluster, at, MemberState::Stopped)
+pub fn member_stopped(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
+    with_state(cluster, at, CopyLifecycleState::Stopped)
 }
 
 /// Records that a member cannot run on its node; `why` goes to the cluster's detail. None as for [`member_builds`].
 #[must_use]
-pub fn member_failed(cluster: &Cluster, at: &MemberAtEpoch<'_>, why: &str) -> Option<Cluster> {
-    let mut record = with_state(cluster, at, MemberState::Failed)?;
+pub fn member_failed(
+    cluster: &Cluster,
+    at: &ClusterChangeAuthor<'_>,
+    why: &str,
+) -> Option<Cluster> {
+    let mut record = with_state(cluster, at, CopyLifecycleState::Failed)?;
     record.status_detail = Some(format!("{}: {why}", at.member));
     Some(record)
 }
@@ -163,7 +174,7 @@ pub fn member_failed(cluster: &Cluster, at: &MemberAtEpoch<'_>, why: &str) -> Op
 #[must_use]
 pub fn version_taken(
     cluster: &Cluster,
-    at: &MemberAtEpoch<'_>,
+    at: &ClusterChangeAuthor<'_>,
     recorded: &str,
     runs: &str,
 ) -> Option<Cluster> {
@@ -178,13 +189,13 @@ pub fn version_taken(
 /// Commits a major upgrade, once the volume has all data in the target version. The next writer to open the volume swaps that data
 /// in, at a new epoch. None if the member is not the writer at this epoch, or no upgrade is in progress.
 #[must_use]
-pub fn upgraded(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
+pub fn upgraded(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
     let writes = cluster.is_writer(at.member) && cluster.epoch == at.epoch;
-    if !writes || cluster.desired != DesiredState::Running {
+    if !writes || cluster.desired != DesiredInstanceState::Running {
         return None;
     }
     let mut record = cluster.clone();
-    let ClusterUpgrade {
+    let ClusterMajorUpgrade {
         major,
         member_group,
         ..
@@ -202,15 +213,19 @@ pub fn upgraded(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
         if let Some(group) = &member_group {
             member.parameter_group.clone_from(group);
         }
-        if member.state == MemberState::Running {
+        if member.state == CopyLifecycleState::Running {
             // After a major upgrade, engines of the old version can no longer follow the writer, so they must start again.
-            set_state(member, MemberState::Building, at.now);
+            set_state(member, CopyLifecycleState::Building, at.now);
         }
     }
     Some(record)
 }
 
-fn with_state(cluster: &Cluster, at: &MemberAtEpoch<'_>, state: MemberState) -> Option<Cluster> {
+fn with_state(
+    cluster: &Cluster,
+    at: &ClusterChangeAuthor<'_>,
+    state: CopyLifecycleState,
+) -> Option<Cluster> {
     let mut record = cluster.clone();
     let member = member_at(&mut record, at)?;
     if member.state == state {
@@ -226,7 +241,7 @@ fn with_state(cluster: &Cluster, at: &MemberAtEpoch<'_>, state: MemberState) -> 
 pub fn may_stop_deleted_member(cluster: &Cluster, id: &str) -> bool {
     let deleted = |member: &ClusterMember| member.desired == MemberDesiredState::Deleted;
     let handed_over = !cluster.is_writer(id)
-        || cluster.desired != DesiredState::Running
+        || cluster.desired != DesiredInstanceState::Running
         || cluster.members.values().all(deleted);
     handed_over && cluster.members.get(id).is_some_and(deleted)
 }
@@ -250,7 +265,7 @@ pub fn member_cleaned_up(cluster: &Cluster, member: &str, node: &NodeId) -> Opti
 
 /// Records that the writer is about to open the volume. None when it was opened at this epoch, or somebody else writes.
 #[must_use]
-pub fn volume_opened(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
+pub fn volume_opened(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
     let is_free = cluster.epoch == at.epoch
         && cluster.is_writer(at.member)
         && cluster.opened < Some(at.epoch);
@@ -262,12 +277,12 @@ pub fn volume_opened(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluste
 
 /// Records that a member's engine has rebooted as requested. None if no reboot was requested.
 #[must_use]
-pub fn member_rebooted(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
+pub fn member_rebooted(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
     let mut record = cluster.clone();
     let member = member_at(&mut record, at)?;
     member
         .order
-        .take_if(|order| *order == MemberOperation::Reboot)?;
+        .take_if(|order| *order == QueuedMemberOperation::Reboot)?;
     Some(record)
 }
 
@@ -275,8 +290,8 @@ pub fn member_rebooted(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Clus
 #[must_use]
 pub fn parameters_taken(
     cluster: &Cluster,
-    at: &MemberAtEpoch<'_>,
-    applied: &ParameterApplyState,
+    at: &ClusterChangeAuthor<'_>,
+    applied: &EngineParameterStatus,
 ) -> Option<Cluster> {
     let mut record = cluster.clone();
     let member = member_at(&mut record, at)?;
@@ -292,7 +307,7 @@ pub fn parameters_taken(
 #[must_use]
 pub fn credentials_taken(
     cluster: &Cluster,
-    at: &MemberAtEpoch<'_>,
+    at: &ClusterChangeAuthor<'_>,
     fingerprint: &str,
 ) -> Option<Cluster> {
     let mut record = cluster.clone();
@@ -318,7 +333,7 @@ pub fn request_protection_groups(volume: &VolumeRecord, groups: u32) -> Option<V
 /// The member that `at` names, if the cluster's record still has the node and the epoch in `at`.
 fn member_at<'c>(
     cluster: &'c mut Cluster,
-    at: &MemberAtEpoch<'_>,
+    at: &ClusterChangeAuthor<'_>,
 ) -> Option<&'c mut ClusterMember> {
     let epoch = cluster.epoch;
     cluster
@@ -328,7 +343,7 @@ fn member_at<'c>(
 }
 
 /// Sets a member's state, and the time of its last change.
-pub fn set_state(member: &mut ClusterMember, state: MemberState, now: UnixMillis) {
+pub fn set_state(member: &mut ClusterMember, state: CopyLifecycleState, now: UnixMillis) {
     if member.state != state {
         member.state = state;
         member.since = now;
@@ -340,7 +355,9 @@ mod endpoints;
 mod pause;
 mod volume_copy;
 
-pub use backup::{ArchivedFile, archiver_attempt, log_archived, log_begun, log_ended, log_idle};
+pub use backup::{
+    ArchivedVolumeLogFile, archiver_attempt, log_archived, log_begun, log_ended, log_idle,
+};
 pub use endpoints::{
     custom_endpoint_id, endpoints, global_endpoint_id, member_endpoint_id, move_endpoint,
     protocol_of, reader_endpoint_id, writer_endpoint_id,

@@ -5,11 +5,13 @@
 use std::collections::BTreeMap;
 
 use quorate_base::NodeId;
-use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::events::{cluster_event, instance_event};
-use crate::model::{ArchiveHealthReport, ArchiveOutageNotice, DesiredState, EventCategory};
+use crate::model::{
+    ArchiveHealthReport, ArchiveOutageNoticeRecord, DesiredInstanceState, EventCategory,
+};
 
 /// A resource that asks for automated backups, by its identifier.
 #[derive(Clone, Copy)]
@@ -21,8 +23,8 @@ enum BackedUpResource<'w> {
 /// Plans the events about an archive that became unusable or usable again, and updates the records of which owners were notified.
 pub(super) fn plan_notices(
     world: &ControllerInputs,
-    notices: &[StoredRecord<ArchiveOutageNotice>],
-) -> Vec<PlannedChange> {
+    notices: &[StoredRecord<ArchiveOutageNoticeRecord>],
+) -> Vec<PlannedCatalogChange> {
     let mut untold = backed_up(world);
     let mut plans = Vec::new();
     for notice in notices {
@@ -42,7 +44,7 @@ pub(super) fn plan_notices(
             _ => txn,
         };
         let what = format!("{}: the notice about the archive has ended", notice.id);
-        plans.push(PlannedChange { txn, what });
+        plans.push(PlannedCatalogChange { txn, what });
     }
     let mut alive = world.roster.alive().into_iter();
     let trouble = alive.find_map(|node| Some((report(world, &node)?.trouble?, node)));
@@ -52,10 +54,10 @@ pub(super) fn plan_notices(
     let message = format!(
         "Node {node} cannot take automated backups, because it cannot use the archive: {why}"
     );
-    let notice = ArchiveOutageNotice { node };
+    let notice = ArchiveOutageNoticeRecord { node };
     plans.extend(untold.into_iter().map(|(resource_id, resource)| {
         let txn = Txn::new().insert(resource_id, &notice);
-        PlannedChange {
+        PlannedCatalogChange {
             txn: add_event(world, txn, resource, &message, EventCategory::Failure),
             what: format!("{resource_id}: {message}"),
         }
@@ -69,7 +71,9 @@ fn report(world: &ControllerInputs, node: &NodeId) -> Option<ArchiveHealthReport
 
 /// The resources that have automated backups, by resource id.
 fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, BackedUpResource<'_>> {
-    let wants = |desired: DesiredState, days: u32| desired != DesiredState::Deleted && days > 0;
+    let wants = |desired: DesiredInstanceState, days: u32| {
+        desired != DesiredInstanceState::Deleted && days > 0
+    };
     let instances = world.instances.iter();
     let instances = instances
         .filter(|i| wants(i.record.desired, i.record.settings.backup_retention_days))

@@ -2,30 +2,31 @@
 //! instance is deleted.
 
 use quorate_backup::{ExpiredBackups, decide_expiry};
-use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 
 use crate::controller::inputs::ControllerInputs;
-use crate::decide::backup::{BackupStep, automated_of, bases_of, decide_backup};
+use crate::decide::backup::{AutomatedBackupStep, automated_of, bases_of, decide_backup};
 use crate::events::instance_snapshot_event;
 use crate::model::{
-    CrossRegionPurpose, EventCategory, Instance, InstanceBackup, InstanceRestore, LogOffset,
-    Snapshot, SnapshotStatus, SourceRegionContact, cluster_named, id_of_cluster, resource_id,
+    ArchivedLogOffset, CrossRegionReplicationPurpose, EventCategory, Instance,
+    InstanceContinuousBackup, InstanceRestoreSource, Snapshot, SnapshotStatus, SourceRegionContact,
+    cluster_named, id_of_cluster, resource_id,
 };
 
 /// Plans the next step for an instance's automated backups.
 pub(super) fn plan_backup(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     let own = automated(world, &instance.resource_id);
     let backup = world.backups.get(&instance.resource_id);
-    let none = InstanceBackup::default();
+    let none = InstanceContinuousBackup::default();
     let log = backup.map_or(&none, |backup| &backup.record);
     match decide_backup(instance, &own, log, world.now)? {
-        BackupStep::Take => plan_snapshot(world, stored),
-        BackupStep::Remove(id) => plan_end(world, world.snapshots.get(id)?),
-        BackupStep::Expire(expired) => plan_expiry(world, backup?, expired),
+        AutomatedBackupStep::Take => plan_snapshot(world, stored),
+        AutomatedBackupStep::Remove(id) => plan_end(world, world.snapshots.get(id)?),
+        AutomatedBackupStep::Expire(expired) => plan_expiry(world, backup?, expired),
     }
 }
 
@@ -37,7 +38,7 @@ pub(super) fn automated<'w>(
 }
 
 /// The restores in progress, including trial restores.
-fn restores(world: &ControllerInputs) -> impl Iterator<Item = &InstanceRestore> {
+fn restores(world: &ControllerInputs) -> impl Iterator<Item = &InstanceRestoreSource> {
     let instances = world.instances.iter();
     let trials = world
         .backups
@@ -56,9 +57,9 @@ fn is_restored_from(world: &ControllerInputs, resource_id: &str) -> bool {
 
 fn plan_expiry(
     world: &ControllerInputs,
-    backup: &StoredRecord<InstanceBackup>,
-    expired: ExpiredBackups<LogOffset>,
-) -> Option<PlannedChange> {
+    backup: &StoredRecord<InstanceContinuousBackup>,
+    expired: ExpiredBackups<ArchivedLogOffset>,
+) -> Option<PlannedCatalogChange> {
     if is_restored_from(world, &backup.id) {
         return None;
     }
@@ -73,7 +74,7 @@ fn plan_expiry(
     let txn = bases.fold(Txn::new().replace(backup, &record), |txn, base| {
         txn.replace(base, &deleting(&base.record))
     });
-    Some(PlannedChange { txn, what })
+    Some(PlannedCatalogChange { txn, what })
 }
 
 fn deleting(snapshot: &Snapshot) -> Snapshot {
@@ -84,7 +85,7 @@ fn deleting(snapshot: &Snapshot) -> Snapshot {
 }
 
 /// Plans the removal of deleted instances' archived logs: at once, or when their retention ends.
-pub(super) fn plan_logs(world: &ControllerInputs) -> Vec<PlannedChange> {
+pub(super) fn plan_logs(world: &ControllerInputs) -> Vec<PlannedCatalogChange> {
     let gone = world
         .backups
         .iter()
@@ -94,12 +95,12 @@ pub(super) fn plan_logs(world: &ControllerInputs) -> Vec<PlannedChange> {
 
 fn plan_log(
     world: &ControllerInputs,
-    backup: &StoredRecord<InstanceBackup>,
-) -> Option<PlannedChange> {
+    backup: &StoredRecord<InstanceContinuousBackup>,
+) -> Option<PlannedCatalogChange> {
     let replication = world.following.iter().find(|following| {
         following.id == backup.id && following.record.contact != SourceRegionContact::Ended
     });
-    if let Some(CrossRegionPurpose::Backups(days)) =
+    if let Some(CrossRegionReplicationPurpose::Backups(days)) =
         replication.map(|following| following.record.purpose)
     {
         // These backups are replicated from another region, which may be lost. So count their retention back from their latest
@@ -123,7 +124,7 @@ fn plan_log(
         .filter(|_| !record.chains.is_empty())
     {
         if record != backup.record {
-            return Some(PlannedChange {
+            return Some(PlannedCatalogChange {
                 txn: Txn::new().replace(backup, &record),
                 what: format!("{}: its automated backups are retained", backup.id),
             });
@@ -142,12 +143,12 @@ fn plan_log(
         .flat_map(|chain| chain.runs);
     record.going.extend(runs.map(|run| run.folder));
     if record != backup.record {
-        return Some(PlannedChange {
+        return Some(PlannedCatalogChange {
             txn: Txn::new().replace(backup, &record),
             what: format!("{}: removing its archived log", backup.id),
         });
     }
-    record.going.is_empty().then(|| PlannedChange {
+    record.going.is_empty().then(|| PlannedCatalogChange {
         txn: Txn::new().remove(backup),
         what: format!("{}: its archived log was removed", backup.id),
     })
@@ -156,7 +157,7 @@ fn plan_log(
 /// Plans the cleanup of snapshots whose instance is deleted. Automated ones are removed, as are initial snapshots of deleted
 /// replicas. A pending snapshot fails, also if its instance does not start: a deletion or a stop may wait for it.
 #[must_use]
-pub fn plan_orphans(world: &ControllerInputs) -> Vec<PlannedChange> {
+pub fn plan_orphans(world: &ControllerInputs) -> Vec<PlannedCatalogChange> {
     let is_there = |id: &String| {
         let mut instances = world.instances.iter().map(|stored| &stored.record);
         world.has_instance(id)
@@ -203,7 +204,7 @@ fn plan_failure(
     world: &ControllerInputs,
     snapshot: &StoredRecord<Snapshot>,
     why: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let record = Snapshot {
         status: SnapshotStatus::Failed,
         ..snapshot.record.clone()
@@ -215,20 +216,23 @@ fn plan_failure(
     let owner = &world.config.owner;
     let category = EventCategory::Failure;
     let (id, event) = instance_snapshot_event(world.now, owner, &snapshot.id, message, category);
-    PlannedChange {
+    PlannedCatalogChange {
         txn: Txn::new().replace(snapshot, &record).put(&id, &event),
         what: format!("snapshot {} has failed", snapshot.id),
     }
 }
 
 /// Plans a snapshot's deletion, unless a restore or a copy reads it.
-fn plan_end(world: &ControllerInputs, snapshot: &StoredRecord<Snapshot>) -> Option<PlannedChange> {
+fn plan_end(
+    world: &ControllerInputs,
+    snapshot: &StoredRecord<Snapshot>,
+) -> Option<PlannedCatalogChange> {
     let is_read = restores(world).any(|restore| restore.snapshot == snapshot.id)
         || world
             .clusters
             .iter()
             .any(|it| it.record.instance_snapshot.as_ref() == Some(&snapshot.id));
-    (!is_read).then(|| PlannedChange {
+    (!is_read).then(|| PlannedCatalogChange {
         txn: Txn::new().replace(snapshot, &deleting(&snapshot.record)),
         what: format!("removing snapshot {}", snapshot.id),
     })
@@ -237,7 +241,7 @@ fn plan_end(world: &ControllerInputs, snapshot: &StoredRecord<Snapshot>) -> Opti
 fn plan_snapshot(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     // Name the snapshot as AWS does, as in `rds:books-2026-11-24-03-15`.
     let name = |time: &str| match cluster_named(&stored.id) {
         Some(cluster) => id_of_cluster(&format!("rds:{cluster}-{time}")),
@@ -248,7 +252,7 @@ fn plan_snapshot(
     let with_second = |minute: &str| name(&format!("{minute}-{:02}", world.now.0 / 1_000 % 60));
     let ordered = ordered_snapshot(world, stored, name);
     let (id, txn) = ordered.or_else(|| ordered_snapshot(world, stored, with_second))?;
-    Some(PlannedChange {
+    Some(PlannedCatalogChange {
         txn: txn.require(stored),
         what: format!("{}: snapshot {id} is requested", stored.id),
     })
@@ -293,7 +297,7 @@ mod tests {
     use super::*;
     use crate::test_region::TestRegion;
 
-    async fn carry_out(region: &TestRegion, plans: Vec<PlannedChange>) {
+    async fn carry_out(region: &TestRegion, plans: Vec<PlannedCatalogChange>) {
         for plan in plans {
             region.catalog.commit(plan.txn).await.unwrap();
         }

@@ -4,21 +4,21 @@
 //! standbys, and read replicas, which have no other member to take over.
 
 use quorate_base::NodeId;
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::clusters::transitions::member_endpoint_id;
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::{change, closed_endpoint};
 use crate::decide::sync_replication::{CAUGHT_UP_BYTES, CAUGHT_UP_MS};
-use crate::model::{DesiredState, EventCategory, Instance, MemberState};
+use crate::model::{CopyLifecycleState, DesiredInstanceState, EventCategory, Instance};
 
 /// Plans the next step of moving an instance's member off a node that is being decommissioned.
 pub(super) fn plan_departure(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
-    if instance.desired != DesiredState::Running || !instance.topology.is_serving() {
+    if instance.desired != DesiredInstanceState::Running || !instance.topology.is_serving() {
         return None;
     }
     let outgoing = outgoing(world, instance);
@@ -61,7 +61,7 @@ fn stays(world: &ControllerInputs, node: &NodeId) -> bool {
 
 fn has_caught_up(world: &ControllerInputs, instance: &Instance, successor: &NodeId) -> bool {
     let member = instance.topology.members.get(successor);
-    let runs = member.is_some_and(|member| member.state == MemberState::Running);
+    let runs = member.is_some_and(|member| member.state == CopyLifecycleState::Running);
     let report = world.report(successor, &instance.resource_id);
     runs && report.is_some_and(|report| {
         // MariaDB reports its replication lag only as a time, not in bytes.
@@ -78,7 +78,7 @@ fn plan_successor(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
     outgoing: &NodeId,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     let version = &instance.settings.engine_version;
     let primary = instance.topology.primary_zone();
@@ -105,7 +105,7 @@ fn plan_change_over(
     stored: &StoredRecord<Instance>,
     outgoing: &NodeId,
     successor: &NodeId,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let instance = &stored.record;
     let mut record = instance.clone();
     let topology = &mut record.topology;

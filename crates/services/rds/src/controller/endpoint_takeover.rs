@@ -4,7 +4,7 @@
 //! Here clients may hold an IP address instead, and a renamed instance keeps its address. Without the exchange they would keep
 //! using the old data.
 
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::clusters::transitions::member_endpoint_id;
 use crate::controller::inputs::ControllerInputs;
@@ -19,7 +19,7 @@ use crate::model::{EventCategory, Instance, InstanceStatus};
 pub(super) fn plan_endpoint_takeover(
     world: &ControllerInputs,
     successor: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let replaces =
         successor.record.status == InstanceStatus::Renaming || successor.record.restore.is_some();
     if !replaces || successor.record.cluster.is_some() {

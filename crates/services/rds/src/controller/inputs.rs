@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{
-    CatalogError, CatalogTableCache, Endpoint, NodeRoster, PortTable, StoredRecord, View,
+    CatalogError, DecodedTableCache, Endpoint, EndpointAddressTable, NodeRoster, StoredRecord, View,
 };
 
 use crate::clusters::model::{Cluster, ClusterParameterGroup};
 use crate::controller::ControllerConfig;
 use crate::decide::placement::{PlacementCandidate, decide_placement};
 use crate::model::{
-    CrossRegionFollower, CrossRegionSource, HostEngineList, Instance, InstanceBackup, MemberReport,
-    ParameterGroup, Snapshot,
+    CrossRegionInstanceSource, HostEngineList, Instance, InstanceContinuousBackup, MemberReport,
+    ParameterGroup, RemoteFollowerRegistration, Snapshot,
 };
 use crate::offerings::{EngineProgram, program_version};
 
@@ -24,23 +24,23 @@ pub struct ControllerInputs {
     /// The RDS controller's configuration.
     pub config: ControllerConfig,
     /// All standalone DB instances.
-    pub instances: Arc<CatalogTableCache<Instance>>,
+    pub instances: Arc<DecodedTableCache<Instance>>,
     /// All DB clusters.
-    pub clusters: Arc<CatalogTableCache<Cluster>>,
+    pub clusters: Arc<DecodedTableCache<Cluster>>,
     /// All endpoints, of other services, too, by their ids.
-    pub endpoints: Arc<CatalogTableCache<Endpoint>>,
+    pub endpoints: Arc<DecodedTableCache<Endpoint>>,
     /// Which endpoint owns each port.
-    pub ports: PortTable,
-    groups: Arc<CatalogTableCache<ParameterGroup>>,
-    cluster_groups: Arc<CatalogTableCache<ClusterParameterGroup>>,
+    pub ports: EndpointAddressTable,
+    groups: Arc<DecodedTableCache<ParameterGroup>>,
+    cluster_groups: Arc<DecodedTableCache<ClusterParameterGroup>>,
     /// All snapshots of DB instances, by their identifiers.
-    pub(crate) snapshots: Arc<CatalogTableCache<Snapshot>>,
+    pub(crate) snapshots: Arc<DecodedTableCache<Snapshot>>,
     /// The instances' continuous backups, by resource id.
-    pub(crate) backups: Arc<CatalogTableCache<InstanceBackup>>,
+    pub(crate) backups: Arc<DecodedTableCache<InstanceContinuousBackup>>,
     /// The instances in other regions whose data or backups this region replicates.
-    pub(crate) following: Vec<StoredRecord<CrossRegionSource>>,
+    pub(crate) following: Vec<StoredRecord<CrossRegionInstanceSource>>,
     /// The records of other regions that replicate instances of this region.
-    pub followers: Vec<StoredRecord<CrossRegionFollower>>,
+    pub followers: Vec<StoredRecord<RemoteFollowerRegistration>>,
     /// The catalog view, for the records that few decisions need.
     pub view: View,
     /// The region's nodes, with their liveness and latest reports.
@@ -68,7 +68,7 @@ impl ControllerInputs {
             instances: view.table()?,
             clusters: view.table()?,
             endpoints: view.table()?,
-            ports: PortTable::seen(view)?,
+            ports: EndpointAddressTable::seen(view)?,
             groups: view.table()?,
             cluster_groups: view.table()?,
             snapshots: view.table()?,

@@ -4,27 +4,31 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{
-    CatalogError, Controller, NodeRoster, PlannedChange, StoredRecord, Txn, View,
+    CatalogError, Controller, NodeRoster, PlannedCatalogChange, StoredRecord, Txn, View,
 };
 use quorate_kms::{UnusableKeyCause, UnusableKeyRecord};
 
 use crate::clusters::model::{Cluster, ClusterStatus};
-use crate::clusters::multi_az::change_endpoints;
+use crate::clusters::multi_az_endpoints::change_endpoints;
 use crate::clusters::transitions;
-use crate::decide::kms_key_lock::{KmsKeyLockStep, ResourceRunState, decide_key_lock};
-use crate::events::{ResourceOwner, cluster_event, instance_event};
+use crate::decide::kms_key_lock::{KeyLockRunState, KmsKeyLockStep, decide_key_lock};
+use crate::events::{RegionAccount, cluster_event, instance_event};
 use crate::model::{
-    DesiredState, EventCategory, Instance, InstanceStatus, KmsKeyLock, reported_name,
+    DesiredInstanceState, EventCategory, Instance, InstanceStatus, KmsKeyLock, reported_name,
 };
 
 /// The fallback polling interval. Each of this controller's decisions follows a catalog change, which wakes it.
 const POLL_EVERY: Duration = Duration::from_secs(60);
 
 /// Stops and starts instances and clusters as their KMS keys are disabled and enabled.
-pub struct KmsKeyLockController(pub ResourceOwner);
+pub struct KmsKeyLockController(pub RegionAccount);
 
 impl Controller for KmsKeyLockController {
-    fn plans(&mut self, view: &View, _: NodeRoster) -> Result<Vec<PlannedChange>, CatalogError> {
+    fn plans(
+        &mut self,
+        view: &View,
+        _: NodeRoster,
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let cause = |key: &Option<String>| {
             UnusableKeyRecord::of(view, key.as_deref()).map(|lock| lock.map(|lock| lock.cause))
         };
@@ -48,13 +52,13 @@ impl KmsKeyLockController {
         &self,
         stored: &StoredRecord<Instance>,
         cause: Option<UnusableKeyCause>,
-    ) -> Option<PlannedChange> {
+    ) -> Option<PlannedCatalogChange> {
         let phase = match stored.record.status {
             InstanceStatus::Available
             | InstanceStatus::StorageFull
-            | InstanceStatus::IncompatibleParameters => ResourceRunState::Running,
-            InstanceStatus::Stopped => ResourceRunState::Stopped,
-            _ => ResourceRunState::Busy,
+            | InstanceStatus::IncompatibleParameters => KeyLockRunState::Running,
+            InstanceStatus::Stopped => KeyLockRunState::Stopped,
+            _ => KeyLockRunState::Busy,
         };
         let (key_lock, step) = decide_key_lock(phase, stored.record.key_lock, cause)?;
         let mut record = Instance {
@@ -63,17 +67,19 @@ impl KmsKeyLockController {
         };
         match step {
             KmsKeyLockStep::Stop => {
-                (record.desired, record.status) = (DesiredState::Stopped, InstanceStatus::Stopping)
+                (record.desired, record.status) =
+                    (DesiredInstanceState::Stopped, InstanceStatus::Stopping)
             }
             KmsKeyLockStep::Start => {
-                (record.desired, record.status) = (DesiredState::Running, InstanceStatus::Starting)
+                (record.desired, record.status) =
+                    (DesiredInstanceState::Running, InstanceStatus::Starting)
             }
             KmsKeyLockStep::Stay => {}
         }
         let id = stored.id.as_str();
         let txn = change_endpoints(Txn::new(), Some((id, &stored.record)), Some((id, &record)));
         let txn = self.add_instance_event(txn.replace(stored, &record), id, key_lock);
-        Some(PlannedChange {
+        Some(PlannedCatalogChange {
             txn,
             what: format!("{id}: follows its key ({step:?})"),
         })
@@ -83,11 +89,11 @@ impl KmsKeyLockController {
         &self,
         stored: &StoredRecord<Cluster>,
         cause: Option<UnusableKeyCause>,
-    ) -> Option<PlannedChange> {
+    ) -> Option<PlannedCatalogChange> {
         let phase = match stored.record.status {
-            ClusterStatus::Available => ResourceRunState::Running,
-            ClusterStatus::Stopped => ResourceRunState::Stopped,
-            _ => ResourceRunState::Busy,
+            ClusterStatus::Available => KeyLockRunState::Running,
+            ClusterStatus::Stopped => KeyLockRunState::Stopped,
+            _ => KeyLockRunState::Busy,
         };
         let (key_lock, step) = decide_key_lock(phase, stored.record.key_lock, cause)?;
         let mut record = Cluster {
@@ -105,7 +111,7 @@ impl KmsKeyLockController {
         let txn = record.members.keys().fold(txn, |txn, member| {
             self.add_instance_event(txn, member, key_lock)
         });
-        Some(PlannedChange {
+        Some(PlannedCatalogChange {
             txn,
             what: format!("cluster {}: follows its key ({step:?})", stored.id),
         })

@@ -1,26 +1,26 @@
 //! Instances whose primary has lost commits, and has no standby to take over (`docs/design/damage.md`).
 
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use super::inputs::ControllerInputs;
 use super::plan::{change, closed_endpoint};
 use crate::clusters::transitions::member_endpoint_id;
-use crate::model::{EventCategory, Instance, InstanceOperation, MemberState};
+use crate::model::{CopyLifecycleState, EventCategory, Instance, QueuedInstanceOperation};
 
 /// Plans recovery from a primary that has lost commits: undoes its promotion, or continues with its data once a user has accepted
 /// the loss.
 pub(super) fn plan_resumption(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let topology = &stored.record.topology;
     if !topology.is_primary_behind() || topology.in_sync {
         return None;
     }
-    let has_failed = topology.primary_member()?.state == MemberState::Failed;
+    let has_failed = topology.primary_member()?.state == CopyLifecycleState::Failed;
     let accepted = match stored.record.order {
-        Some(InstanceOperation::Reboot) if has_failed => topology.primary.as_ref(),
-        Some(InstanceOperation::RebootWithFailover) if has_failed => {
+        Some(QueuedInstanceOperation::Reboot) if has_failed => topology.primary.as_ref(),
+        Some(QueuedInstanceOperation::RebootWithFailover) if has_failed => {
             topology.standby().map(|(node, _)| node)
         }
         _ => None,

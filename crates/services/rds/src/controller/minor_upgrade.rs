@@ -1,6 +1,6 @@
 //! Automatic minor version upgrades of instances, in their maintenance windows.
 
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::change;
@@ -12,7 +12,7 @@ use crate::offerings::{program_version, series_of, version_key};
 pub(super) fn plan_patch(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     if !is_patched_now(instance, world.now) {
         return None;
@@ -30,7 +30,7 @@ pub(super) fn plan_patch(
 pub(super) fn plan_replica_patch(
     world: &ControllerInputs,
     source: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let version = source.record.pending.engine_version.as_ref()?;
     let replica = world
         .replicas(&source.id)
@@ -88,7 +88,7 @@ fn order_patch(
     stored: &StoredRecord<Instance>,
     version: String,
     message: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let mut record = stored.record.clone();
     record.pending.engine_version = Some(version);
     record.pending.apply_now = true;

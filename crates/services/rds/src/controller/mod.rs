@@ -11,6 +11,7 @@ mod endpoint_takeover;
 mod inputs;
 mod kms_key_lock;
 mod lost_commits;
+mod major_upgrade;
 mod minor_upgrade;
 mod modify;
 mod plan;
@@ -19,7 +20,6 @@ mod second_standby;
 mod snapshot_cleanup;
 mod storage;
 mod trial_restore;
-mod upgrade;
 
 pub use backup::plan_orphans;
 pub use config::ControllerConfig;
@@ -27,7 +27,7 @@ pub use inputs::ControllerInputs;
 pub use kms_key_lock::KmsKeyLockController;
 pub use modify::plan_modification;
 pub use plan::plan_instance;
-pub use reconcile::RdsController;
+pub use reconcile::DbInstanceController;
 pub use snapshot_cleanup::{
-    ArchivedLog, SnapshotCleanupError, remove_old_log, run_snapshot_upkeep,
+    ArchivedLogRecord, SnapshotCleanupError, remove_old_log, run_snapshot_upkeep,
 };

@@ -1,20 +1,22 @@
 //! Applies an instance's pending modifications to its settings when they are due.
 
 use quorate_base::is_within_window;
-use quorate_control::{Endpoint, PlannedChange, StoredRecord, Txn};
-use quorate_wire::parameters::ParameterRecord;
+use quorate_control::{Endpoint, PlannedCatalogChange, StoredRecord, Txn};
+use quorate_wire::request_parameters::ParameterBackedRecord;
 
-use crate::clusters::model::MemberNameRecord;
-use crate::clusters::multi_az::change_endpoints;
+use crate::clusters::model::MemberIdentifierIndex;
+use crate::clusters::multi_az_endpoints::change_endpoints;
 use crate::clusters::transitions::member_endpoint_id;
 use crate::controller::inputs::ControllerInputs;
+use crate::controller::major_upgrade::{
+    begun_upgrade, plan_refusal, plan_replica_upgrade, plan_upgrade,
+};
 use crate::controller::minor_upgrade::{awaits_replica, plan_replica_patch};
 use crate::controller::plan::{change, closed_endpoint};
-use crate::controller::upgrade::{begun_upgrade, plan_refusal, plan_replica_upgrade, plan_upgrade};
 use crate::decide::rolling_restart::decide_renewal;
 use crate::model::{
-    DesiredState, EventCategory, Instance, InstanceOperation, InstanceSettings, InstanceStatus,
-    NameBeforeRename, PendingChanges,
+    DesiredInstanceState, EventCategory, Instance, InstanceSettings, InstanceStatus,
+    NameBeforeRename, PendingChanges, QueuedInstanceOperation,
 };
 
 /// Plans a modification's next step: applying the pending changes, or ordering the restart that they need.
@@ -22,9 +24,9 @@ use crate::model::{
 pub fn plan_modification(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
-    if instance.desired != DesiredState::Running {
+    if instance.desired != DesiredInstanceState::Running {
         return None;
     }
     // These statuses end only when no parameter waits for a reboot.
@@ -42,7 +44,7 @@ pub fn plan_modification(
     let is_settled = instance.order.is_none() && instance.topology.is_serving();
     if in_hand && is_settled && instance.parameters_applied.pending_reboot {
         let mut record = instance.clone();
-        record.order = Some(InstanceOperation::Reboot);
+        record.order = Some(QueuedInstanceOperation::Reboot);
         return Some(change(
             world,
             stored,
@@ -95,7 +97,10 @@ pub fn plan_modification(
     Some(plan_refusal(world, stored).unwrap_or_else(|| take(world, stored, std::mem::take)))
 }
 
-fn take_password(world: &ControllerInputs, stored: &StoredRecord<Instance>) -> PlannedChange {
+fn take_password(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> PlannedCatalogChange {
     let mut record = stored.record.clone();
     if let Some(verifier) = record.pending.master_verifier.take() {
         verifier.mark_unapplied(&mut record.credentials_applied);
@@ -138,7 +143,7 @@ fn take(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
     due: fn(&mut PendingChanges) -> PendingChanges,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let mut record = stored.record.clone();
     let mut pending = due(&mut record.pending);
     record.upgrade = begun_upgrade(&mut pending);
@@ -157,7 +162,7 @@ fn take(
         // A major upgrade rebuilds the standby, so it needs a plain reboot and no switchover.
         let is_major = record.upgrade.is_some();
         record.order = Some(if is_major {
-            InstanceOperation::Reboot
+            QueuedInstanceOperation::Reboot
         } else {
             decide_renewal(&stored.record)
         });
@@ -173,9 +178,9 @@ fn take(
         && record
             .order
             .as_ref()
-            .is_some_and(InstanceOperation::needs_standby)
+            .is_some_and(QueuedInstanceOperation::needs_standby)
     {
-        record.order = Some(InstanceOperation::Reboot);
+        record.order = Some(QueuedInstanceOperation::Reboot);
     }
     replace(&mut settings.class, pending.class);
     replace(&mut settings.storage_type, pending.storage_type);
@@ -255,7 +260,7 @@ fn keep_name(
     stored: &StoredRecord<Instance>,
     record: &Instance,
     new_id: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let message = format!("The DB instance keeps its name: {new_id} is in use");
     let events = [(message.as_str(), EventCategory::Notification)];
     let mut plan = change(world, stored, record, &events, "not renamed");
@@ -272,7 +277,7 @@ fn rename(
     stored: &StoredRecord<Instance>,
     mut record: Instance,
     new_id: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     record.status = InstanceStatus::Renaming;
     record.former_name = record.cluster.is_none().then(|| NameBeforeRename {
         id: stored.id.clone(),
@@ -290,7 +295,7 @@ fn rename(
     let mut txn = Txn::new()
         .remove(stored)
         .insert(new_id, &record)
-        .require_absent::<MemberNameRecord>(new_id)
+        .require_absent::<MemberIdentifierIndex>(new_id)
         .discard::<Endpoint>(&member_endpoint_id(&stored.id))
         .put(&member_endpoint_id(new_id), &endpoint)
         .put(&event_id, &event);
@@ -302,7 +307,7 @@ fn rename(
         renamed.source = Some(new_id.to_owned());
         txn = txn.replace(replica, &renamed);
     }
-    PlannedChange {
+    PlannedCatalogChange {
         txn,
         what: format!("{}: renamed to {new_id}", stored.id),
     }
@@ -326,7 +331,7 @@ mod tests {
         region.catalog.commit(plan.txn).await.unwrap();
         assert_eq!(
             region.instance("one").await.order,
-            Some(InstanceOperation::Reboot)
+            Some(QueuedInstanceOperation::Reboot)
         );
     }
 

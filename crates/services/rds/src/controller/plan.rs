@@ -1,10 +1,10 @@
 //! The RDS controller's choice of the next catalog change for one DB instance.
 
 use quorate_base::{NodeId, ZoneName};
-use quorate_control::{Endpoint, PlannedChange, StoredRecord, Txn};
+use quorate_control::{Endpoint, PlannedCatalogChange, StoredRecord, Txn};
 
-use crate::clusters::model::MemberNameRecord;
-use crate::clusters::multi_az::change_endpoints;
+use crate::clusters::model::MemberIdentifierIndex;
+use crate::clusters::multi_az_endpoints::change_endpoints;
 use crate::clusters::transitions::{member_endpoint_id, protocol_of};
 use crate::controller::backup::plan_backup;
 use crate::controller::decommission::plan_departure;
@@ -19,14 +19,14 @@ use crate::controller::second_standby::{
 use crate::controller::storage::{plan_storage, space_of};
 use crate::controller::trial_restore::plan_trial;
 use crate::decide::failover::{FailoverDecision, FailoverInputs, decide_failover};
-use crate::decide::lifecycle::{StatusInputs, decide_status};
+use crate::decide::status_transitions::{InstanceStatusInputs, decide_status};
+use crate::desired_parameters::parameters_in_force;
 use crate::events::instance_event;
 use crate::model::{
-    DesiredState, EventCategory, Instance, InstanceOperation, InstanceStatus, MasterUserSecret,
-    MemberReport, MemberState, SnapshotStatus,
+    CopyLifecycleState, DesiredInstanceState, EventCategory, Instance, InstanceStatus,
+    MasterUserSecret, MemberReport, QueuedInstanceOperation, SnapshotStatus,
 };
 use crate::offerings::version_notice;
-use crate::parameters::parameters_in_force;
 use crate::proxies::{PlannedInterruption, ProxyDrainStatus};
 
 /// The maximum standby lag for a planned failover. MySQL reports lag in whole seconds.
@@ -39,8 +39,8 @@ type EventDraft<'a> = (&'a str, EventCategory);
 pub fn plan_instance(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
-    if stored.record.desired == DesiredState::Deleted {
+) -> Option<PlannedCatalogChange> {
+    if stored.record.desired == DesiredInstanceState::Deleted {
         return plan_removal(world, stored);
     }
     plan_last_snapshot(world, stored)
@@ -70,7 +70,7 @@ pub(crate) fn change(
     record: &Instance,
     events: &[EventDraft<'_>],
     what: &str,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let before = (&*stored.id, &stored.record);
     let after = (&*stored.id, record);
     let txn = change_endpoints(Txn::new(), Some(before), Some(after));
@@ -85,7 +85,7 @@ pub(crate) fn change(
         );
         txn = txn.put(&id, &event);
     }
-    PlannedChange {
+    PlannedCatalogChange {
         txn,
         what: format!("{}: {what}", stored.id),
     }
@@ -107,7 +107,7 @@ pub(crate) fn closed_endpoint(instance: &Instance) -> Endpoint {
 fn plan_primary(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     if instance.topology.primary.is_some() {
         return None;
@@ -143,7 +143,7 @@ fn plan_primary(
 fn plan_failover(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     let topology = &instance.topology;
     let primary = topology.primary.as_ref()?;
@@ -193,7 +193,9 @@ fn plan_failover(
             record.topology.promote(&to, reason, world.now);
             if matches!(
                 record.order,
-                Some(InstanceOperation::RebootWithFailover | InstanceOperation::HandOver)
+                Some(
+                    QueuedInstanceOperation::RebootWithFailover | QueuedInstanceOperation::HandOver
+                )
             ) {
                 record.order = None;
                 if let Some(failover) = &mut record.topology.failover {
@@ -228,7 +230,7 @@ fn plan_failover(
 fn plan_last_snapshot(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let name = stored.record.final_snapshot.as_ref()?;
     let snapshot = world.snapshots.get(name);
     let mut record = stored.record.clone();
@@ -237,9 +239,9 @@ fn plan_last_snapshot(
         Some(SnapshotStatus::Creating) => None,
         Some(SnapshotStatus::Available) => {
             record.desired = match record.status {
-                InstanceStatus::Stopping => DesiredState::Stopped,
-                _ if is_copied(world, stored) => DesiredState::Running,
-                _ => DesiredState::Deleted,
+                InstanceStatus::Stopping => DesiredInstanceState::Stopped,
+                _ if is_copied(world, stored) => DesiredInstanceState::Running,
+                _ => DesiredInstanceState::Deleted,
             };
             Some(change(
                 world,
@@ -273,12 +275,12 @@ fn is_copied(world: &ControllerInputs, stored: &StoredRecord<Instance>) -> bool 
 fn plan_deletion(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     let waits = instance.status == InstanceStatus::Deleting && instance.final_snapshot.is_none();
     (waits && !is_copied(world, stored)).then(|| {
         let record = Instance {
-            desired: DesiredState::Deleted,
+            desired: DesiredInstanceState::Deleted,
             ..instance.clone()
         };
         change(world, stored, &record, &[], "no new replica needs it")
@@ -290,10 +292,10 @@ fn awaits_replay(world: &ControllerInputs, instance: &Instance) -> bool {
     let standby = instance.topology.standby();
     let report = standby.and_then(|(node, _)| world.report(node, &instance.resource_id));
     report.is_some_and(|report| match instance.order {
-        Some(InstanceOperation::HandOver) => {
+        Some(QueuedInstanceOperation::HandOver) => {
             report.takeover.waits || !report.streaming || report.lag_ms > Some(HAND_OVER_LAG_MS)
         }
-        Some(InstanceOperation::RebootWithFailover) => report.takeover.waits,
+        Some(QueuedInstanceOperation::RebootWithFailover) => report.takeover.waits,
         _ => false,
     })
 }
@@ -316,9 +318,9 @@ fn is_only_of_primary(
 fn plan_promotion(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
-    if instance.order != Some(InstanceOperation::Promote) {
+    if instance.order != Some(QueuedInstanceOperation::Promote) {
         return None;
     }
     let mut record = instance.clone();
@@ -343,7 +345,7 @@ fn plan_promotion(
 fn plan_standby(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     let topology = &instance.topology;
     let primary = topology.primary.as_ref()?;
@@ -351,7 +353,7 @@ fn plan_standby(
         && !topology.is_primary_behind()
         && !topology.in_sync
         && topology.successor.is_none();
-    if !is_due || instance.desired != DesiredState::Running {
+    if !is_due || instance.desired != DesiredInstanceState::Running {
         return None;
     }
     let settings = &instance.settings;
@@ -420,15 +422,17 @@ fn plan_standby(
     }
 }
 
-fn plan_status(world: &ControllerInputs, stored: &StoredRecord<Instance>) -> Option<PlannedChange> {
+fn plan_status(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     let topology = &instance.topology;
     let group = world.group_of(instance);
-    let all_stopped = topology
-        .members
-        .iter()
-        .all(|(node, member)| member.state == MemberState::Stopped || !world.roster.is_alive(node));
-    let facts = StatusInputs {
+    let all_stopped = topology.members.iter().all(|(node, member)| {
+        member.state == CopyLifecycleState::Stopped || !world.roster.is_alive(node)
+    });
+    let facts = InstanceStatusInputs {
         // Skip the parameter check for an available instance: it evaluates formulas, and that status does not depend on it.
         parameters_in_force: instance.status != InstanceStatus::Available
             && parameters_in_force(instance, group),
@@ -456,13 +460,13 @@ fn plan_status(world: &ControllerInputs, stored: &StoredRecord<Instance>) -> Opt
 fn plan_removal(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let waiting = world
         .replicas(&stored.id)
         .find(|replica| replica.record.order.is_none());
-    if let Some(replica) = waiting.filter(|r| r.record.desired != DesiredState::Deleted) {
+    if let Some(replica) = waiting.filter(|r| r.record.desired != DesiredInstanceState::Deleted) {
         let mut record = replica.record.clone();
-        record.order = Some(InstanceOperation::Promote);
+        record.order = Some(QueuedInstanceOperation::Promote);
         return Some(change(
             world,
             replica,
@@ -473,7 +477,7 @@ fn plan_removal(
     }
     if world
         .replicas(&stored.id)
-        .any(|r| r.record.desired != DesiredState::Deleted)
+        .any(|r| r.record.desired != DesiredInstanceState::Deleted)
     {
         return None;
     }
@@ -507,9 +511,9 @@ fn plan_removal(
         .iter()
         .flat_map(|form| form.instances.values())
     {
-        txn = txn.discard::<MemberNameRecord>(&its.id);
+        txn = txn.discard::<MemberIdentifierIndex>(&its.id);
     }
-    Some(PlannedChange {
+    Some(PlannedCatalogChange {
         txn,
         what: format!("{}: removed", stored.id),
     })

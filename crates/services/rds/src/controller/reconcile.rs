@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_control::{
-    CatalogError, ChangedKeys, Controller, NodeRoster, PlannedChange, View, key_of,
+    CatalogError, ChangedKeys, Controller, NodeRoster, PlannedCatalogChange, View, key_of,
 };
 
 use crate::controller::archive_notices::plan_notices;
@@ -19,28 +19,28 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 const IDLE_POLL_EVERY: Duration = Duration::from_secs(5);
 
 /// Decides about DB instances.
-pub struct RdsController {
+pub struct DbInstanceController {
     config: ControllerConfig,
     has_instances: bool,
 }
 
-impl RdsController {
+impl DbInstanceController {
     /// Creates the controller of DB instances.
     #[must_use]
-    pub fn new(config: ControllerConfig) -> RdsController {
-        RdsController {
+    pub fn new(config: ControllerConfig) -> DbInstanceController {
+        DbInstanceController {
             config,
             has_instances: true,
         }
     }
 }
 
-impl Controller for RdsController {
+impl Controller for DbInstanceController {
     fn plans(
         &mut self,
         view: &View,
         roster: NodeRoster,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let world = &ControllerInputs::poll(view, roster, &self.config)?;
         self.has_instances = !world.instances.is_empty();
         let instances = world.instances.iter();
@@ -59,7 +59,7 @@ impl Controller for RdsController {
         view: &View,
         roster: NodeRoster,
         changed: &ChangedKeys,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let world = &ControllerInputs::poll(view, roster, &self.config)?;
         Ok(world
             .instances
@@ -90,8 +90,9 @@ mod tests {
     async fn a_change_has_only_its_own_instance_read_and_planned() {
         let region = TestRegion::with_instances(&["one", "two"]).await;
         let view = region.catalog.view();
-        let delete =
-            |instance: &mut Instance| instance.desired = crate::model::DesiredState::Deleted;
+        let delete = |instance: &mut Instance| {
+            instance.desired = crate::model::DesiredInstanceState::Deleted
+        };
         region.change("one", delete).await;
         let before = region.poll();
         let seen = view.revision();
@@ -102,7 +103,7 @@ mod tests {
             before.instances.get("one").unwrap(),
             after.instances.get("one").unwrap()
         ));
-        let mut controller = RdsController::new(after.config);
+        let mut controller = DbInstanceController::new(after.config);
         let plans = controller
             .plans_for(view, after.roster, &view.changed_since(seen).unwrap())
             .unwrap();

@@ -7,23 +7,23 @@
 use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, ZoneName};
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::change;
 use crate::decide::second_standby::{
     SecondStandbyInputs, SecondStandbyStep, decide_second_standby,
 };
-use crate::model::{DesiredState, EventCategory, Instance, InstanceOperation};
+use crate::model::{DesiredInstanceState, EventCategory, Instance, QueuedInstanceOperation};
 
 /// Plans swapping a Multi-AZ DB cluster's two standbys, or placing or moving the asynchronous one.
 pub(super) fn plan_second_standby(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     let topology = &instance.topology;
-    if instance.cluster.is_none() || instance.desired != DesiredState::Running {
+    if instance.cluster.is_none() || instance.desired != DesiredInstanceState::Running {
         return None;
     }
     let roster = &world.roster;
@@ -45,7 +45,7 @@ pub(super) fn plan_second_standby(
         first_alive: first.is_some_and(|first| roster.is_alive(first)),
         second_alive: second.is_some_and(|second| roster.is_alive(second)),
         is_next: is_only_second_intact
-            || (instance.order == Some(InstanceOperation::RebootWithFailover)
+            || (instance.order == Some(QueuedInstanceOperation::RebootWithFailover)
                 && awaits_exchange(instance)),
         second_moves: second.is_some_and(|s| roster.leaves(s) || roster.downtime_ms(s) >= replaced),
     });
@@ -74,7 +74,7 @@ pub(super) fn plan_second_standby(
 pub(super) fn plan_silent_readers(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let known = &stored.record.cluster.as_ref()?.silent;
     let roster = &world.roster;
     // A new leader of the catalog counts every node as alive at first.
@@ -106,7 +106,7 @@ fn place(
     stored: &StoredRecord<Instance>,
     from: Option<&NodeId>,
     to: &NodeId,
-) -> PlannedChange {
+) -> PlannedCatalogChange {
     let mut record = stored.record.clone();
     let topology = &mut record.topology;
     if let Some(from) = from {

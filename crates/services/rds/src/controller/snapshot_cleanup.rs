@@ -9,9 +9,11 @@ use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, CatalogReplica, Record, StoredRecord, Txn, key_of};
 
-use crate::clusters::model::ClusterBackup;
-use crate::events::{ResourceOwner, instance_snapshot_event};
-use crate::model::{EventCategory, InstanceBackup, Snapshot, SnapshotObject, SnapshotStatus};
+use crate::clusters::model::ClusterContinuousBackup;
+use crate::events::{RegionAccount, instance_snapshot_event};
+use crate::model::{
+    EventCategory, InstanceContinuousBackup, Snapshot, SnapshotObject, SnapshotStatus,
+};
 use crate::snapshot_packs::{self, SnapshotPackError};
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
@@ -38,12 +40,12 @@ pub enum SnapshotCleanupError {
 pub async fn run_snapshot_upkeep(
     replica: Arc<CatalogReplica>,
     archive: Option<Archive>,
-    owner: ResourceOwner,
+    owner: RegionAccount,
 ) {
-    let mut wakeup = replica
-        .catalog()
-        .view()
-        .watch(&[key_of::<Snapshot>(""), key_of::<InstanceBackup>("")]);
+    let mut wakeup = replica.catalog().view().watch(&[
+        key_of::<Snapshot>(""),
+        key_of::<InstanceContinuousBackup>(""),
+    ]);
     loop {
         wakeup.mark_unchanged();
         let polled = poll(&replica, archive.as_ref(), &owner).await;
@@ -60,7 +62,7 @@ pub async fn run_snapshot_upkeep(
 async fn poll(
     replica: &Arc<CatalogReplica>,
     archive: Option<&Archive>,
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
 ) -> Result<(), SnapshotCleanupError> {
     let Ok(sessions) = replica.sessions() else {
         return Ok(());
@@ -68,7 +70,7 @@ async fn poll(
     let is_going = |s: &StoredRecord<Snapshot>| s.record.status == SnapshotStatus::Deleting;
     let catalog = replica.catalog();
     let view = catalog.view();
-    for backup in view.select(|backup: &InstanceBackup| !backup.going.is_empty())? {
+    for backup in view.select(|backup: &InstanceContinuousBackup| !backup.going.is_empty())? {
         remove_old_log(replica, archive, sessions.term, backup).await?;
     }
     if !view.table::<Snapshot>()?.iter().any(is_going) {
@@ -105,18 +107,18 @@ async fn poll(
 }
 
 /// A catalog record that describes archived log files.
-pub trait ArchivedLog: Record + Clone {
+pub trait ArchivedLogRecord: Record + Clone {
     /// The archive folders that are no longer needed, and await deletion.
     fn going(&mut self) -> &mut BTreeSet<String>;
 }
 
-impl ArchivedLog for InstanceBackup {
+impl ArchivedLogRecord for InstanceContinuousBackup {
     fn going(&mut self) -> &mut BTreeSet<String> {
         &mut self.going
     }
 }
 
-impl ArchivedLog for ClusterBackup {
+impl ArchivedLogRecord for ClusterContinuousBackup {
     fn going(&mut self) -> &mut BTreeSet<String> {
         &mut self.going
     }
@@ -126,7 +128,7 @@ impl ArchivedLog for ClusterBackup {
 ///
 /// # Errors
 /// [`SnapshotCleanupError`]; the call can be retried.
-pub async fn remove_old_log<R: ArchivedLog>(
+pub async fn remove_old_log<R: ArchivedLogRecord>(
     replica: &Arc<CatalogReplica>,
     archive: Option<&Archive>,
     term: u64,

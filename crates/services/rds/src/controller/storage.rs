@@ -1,10 +1,10 @@
 //! Plans for an instance's storage: enforcing its limit, autoscaling, and low-storage events.
 
-use quorate_control::{PlannedChange, StoredRecord};
+use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::change;
-use crate::decide::lifecycle::PrimarySpaceState;
+use crate::decide::status_transitions::PrimarySpaceState;
 use crate::decide::storage::{StorageAllocation, StorageStep, decide_storage};
 use crate::model::{EventCategory, Instance, MemberReport};
 
@@ -35,7 +35,7 @@ pub(super) fn space_of(world: &ControllerInputs, instance: &Instance) -> Primary
 pub(super) fn plan_storage(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let instance = &stored.record;
     let config = &world.config;
     let data = primary_report(world, instance)?.data;
@@ -145,7 +145,9 @@ mod tests {
     use super::*;
     use crate::controller::plan::plan_instance;
     use crate::fixture::{live_session, poll_catalog};
-    use crate::model::{EngineState, Event, InstanceStatus, StorageState, StorageUsageReport};
+    use crate::model::{
+        Event, InstanceStatus, ReportedMemberEngineState, StorageLimitState, StorageUsageReport,
+    };
     use crate::test_region::TestRegion;
 
     const GIB: u64 = 1 << 30;
@@ -153,7 +155,7 @@ mod tests {
     /// Runs the controller until idle, with this storage report from the primary of instance `one`. Returns the changes made.
     async fn settle(region: &TestRegion, data: StorageUsageReport) -> Vec<String> {
         let report = MemberReport {
-            engine: EngineState::Leading,
+            engine: ReportedMemberEngineState::Leading,
             epoch: Epoch::FIRST,
             streaming: false,
             lag_bytes: None,
@@ -197,7 +199,7 @@ mod tests {
         region
             .change("one", |instance| {
                 instance.settings.max_allocated_storage_gib = Some(25);
-                instance.storage = StorageState::default();
+                instance.storage = StorageLimitState::default();
                 instance.pending.allocated_storage_gib = Some(30);
             })
             .await;

@@ -1,12 +1,12 @@
 //! Schedules trial restores, which verify that a DB instance's newest backup can be restored, and chooses the node for each.
 
-use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 
 use crate::controller::backup::automated;
 use crate::controller::inputs::ControllerInputs;
 use crate::decide::backup::choose_restore;
 use crate::decide::trial_restore::{TrialRestoreStep, decide_trial};
-use crate::model::{Instance, InstanceBackup, InstanceStatus, TrialRestore};
+use crate::model::{Instance, InstanceContinuousBackup, InstanceStatus, TrialRestore};
 use crate::offerings::major_of;
 
 /// The timeout of a trial restore.
@@ -16,7 +16,7 @@ const TRIAL_MAX_MS: u64 = 24 * 3_600_000;
 pub(super) fn plan_trial(
     world: &ControllerInputs,
     stored: &StoredRecord<Instance>,
-) -> Option<PlannedChange> {
+) -> Option<PlannedCatalogChange> {
     let backup = world.backups.get(&stored.record.resource_id)?;
     if let Some(trial) = backup
         .record
@@ -84,11 +84,11 @@ pub(super) fn plan_trial(
 
 fn plan(
     stored: &StoredRecord<Instance>,
-    backup: &StoredRecord<InstanceBackup>,
-    record: &InstanceBackup,
+    backup: &StoredRecord<InstanceContinuousBackup>,
+    record: &InstanceContinuousBackup,
     what: &str,
-) -> PlannedChange {
-    PlannedChange {
+) -> PlannedCatalogChange {
+    PlannedCatalogChange {
         txn: Txn::new().replace(backup, record).require(stored),
         what: format!("{}: {what}", stored.id),
     }

@@ -2,37 +2,37 @@
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use quorate_backup::{LogChain, LogFileSeries, end_chain};
+use quorate_backup::{ArchivedLogRun, LogChain, end_chain};
 use quorate_control::{StoredRecord, Txn};
 use quorate_neighbours::NeighbourRegion;
 
 use super::messages::{
-    SourceInstanceState, SourcePollRequest, SourcePollResponse, arn_in, for_this_region,
+    PolledSourceInstance, SourcePollRequest, SourcePollResponse, arn_in, for_this_region,
 };
 use super::poller::{CrossRegionPollError, CrossRegionPoller};
 use super::snapshot_copy::{folder_of_copies, pending_copy};
 use crate::decide::backup::automated_of;
 use crate::model::{
-    CrossRegionFollower, CrossRegionSource, InstanceBackup, LogOffset, Snapshot,
-    SourceRegionContact,
+    ArchivedLogOffset, CrossRegionInstanceSource, InstanceContinuousBackup,
+    RemoteFollowerRegistration, Snapshot, SourceRegionContact,
 };
 
 const FILES_AT_ONCE: usize = 2;
 
-type InstanceLogChain = LogChain<LogOffset>;
+type InstanceLogChain = LogChain<ArchivedLogOffset>;
 
 /// Appends the source region's archived log, from the offset `first` on, to the local chains in `own`, under `folder`. Returns
 /// the source's names of the files to copy.
 fn decide_log(
     own: &mut Vec<InstanceLogChain>,
     source: &[InstanceLogChain],
-    first: LogOffset,
+    first: ArchivedLogOffset,
     folder: &str,
 ) -> Vec<String> {
     let mut files = Vec::new();
     for chain in source {
         for run in &chain.runs {
-            let copy = LogFileSeries {
+            let copy = ArchivedLogRun {
                 folder: format!("{folder}{}", run.folder),
                 ..run.clone()
             };
@@ -76,10 +76,13 @@ fn decide_log(
 impl CrossRegionPoller {
     pub(super) async fn follow_backups(
         &self,
-        following: &StoredRecord<CrossRegionSource>,
+        following: &StoredRecord<CrossRegionInstanceSource>,
         days: u32,
     ) -> Result<(), CrossRegionPollError> {
-        let backup = self.catalog.view().read::<InstanceBackup>(&following.id)?;
+        let backup = self
+            .catalog
+            .view()
+            .read::<InstanceContinuousBackup>(&following.id)?;
         let Some(backup) =
             backup.filter(|_| following.record.contact != SourceRegionContact::Ended)
         else {
@@ -88,7 +91,7 @@ impl CrossRegionPoller {
         let visit = SourcePollRequest {
             global: None,
             id: following.id.clone(),
-            follower: CrossRegionFollower {
+            follower: RemoteFollowerRegistration {
                 region: self.owner.region.clone(),
                 source: following.id.clone(),
                 replica: None,
@@ -96,7 +99,7 @@ impl CrossRegionPoller {
                 arn: arn_in(
                     &self.owner.region,
                     &self.owner.account,
-                    InstanceBackup::resource(&following.id),
+                    InstanceContinuousBackup::resource(&following.id),
                 ),
             },
             // Backup replication can always register anew: a source that was rolled back starts its next log chain above all
@@ -106,7 +109,7 @@ impl CrossRegionPoller {
         };
         let SourcePollResponse::There(source) = self.visit(&following.record, &visit).await? else {
             let message = "Replication of automated backups has ended: the source is gone, or its region was unlinked";
-            let ended = CrossRegionSource {
+            let ended = CrossRegionInstanceSource {
                 contact: SourceRegionContact::Ended,
                 ..following.record.clone()
             };
@@ -146,9 +149,9 @@ impl CrossRegionPoller {
     /// the newest one's log offset.
     fn new_snapshots(
         &self,
-        following: &CrossRegionSource,
-        source: &SourceInstanceState,
-    ) -> Result<(Txn, Option<LogOffset>), CrossRegionPollError> {
+        following: &CrossRegionInstanceSource,
+        source: &PolledSourceInstance,
+    ) -> Result<(Txn, Option<ArchivedLogOffset>), CrossRegionPollError> {
         let here = self.catalog.view().list::<Snapshot>()?;
         let here = automated_of(&here, &source.instance.resource_id);
         let last = here.iter().map(|(_, snapshot)| snapshot.created_at).max();
@@ -187,10 +190,10 @@ mod tests {
 
     /// Builds a test chain of archived log from tuples of folder, start offset and end offset, with one file per unit of offset.
     fn chain(runs: &[(&str, u64, u64)]) -> InstanceLogChain {
-        let run = |&(folder, after, end): &(&str, u64, u64)| LogFileSeries {
+        let run = |&(folder, after, end): &(&str, u64, u64)| ArchivedLogRun {
             folder: folder.to_owned(),
-            after: LogOffset(after),
-            end: LogOffset(end),
+            after: ArchivedLogOffset(after),
+            end: ArchivedLogOffset(end),
             files: end - after,
         };
         let until = UnixMillis(runs.last().unwrap().2);
@@ -206,8 +209,9 @@ mod tests {
     #[test]
     fn each_file_is_copied_once_and_a_gap_begins_another_chain() {
         let mut own = Vec::new();
-        let mut step =
-            |runs: &[(&str, u64, u64)]| decide_log(&mut own, &[chain(runs)], LogOffset(2), "c/");
+        let mut step = |runs: &[(&str, u64, u64)]| {
+            decide_log(&mut own, &[chain(runs)], ArchivedLogOffset(2), "c/")
+        };
         assert_eq!(step(&[("old", 0, 1), ("a", 1, 2)]), ["a/00000000.log"]);
         let grown = [("old", 0, 1), ("a", 1, 3), ("b", 3, 4)];
         assert_eq!(step(&grown), ["a/00000001.log", "b/00000000.log"]);

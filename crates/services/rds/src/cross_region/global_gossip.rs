@@ -7,7 +7,7 @@ use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{CatalogError, EndpointAddress, NodeRecord};
 
 use super::CrossRegionPoller;
-use crate::global::{GlobalCluster, GlobalClusterSync, member_of};
+use crate::global::{GlobalCluster, GlobalRecordSynchronizer, member_of};
 
 const RECORDS_AT_ONCE: usize = 32;
 /// How long a region may be listed as a global cluster's member without having a cluster record. After that, the cluster has left,
@@ -15,7 +15,7 @@ const RECORDS_AT_ONCE: usize = 32;
 const JOIN_MS_MAX: u64 = 30_000;
 
 /// The versions of global clusters' records that another region has acknowledged, by id.
-pub(super) type AcknowledgedVersions = BTreeMap<String, GlobalCluster>;
+pub(super) type AcknowledgedGlobalRecords = BTreeMap<String, GlobalCluster>;
 
 /// The addresses at which other regions reach an endpoint. `shared` is this host's `endpoint_address`.
 fn decide_gateways(
@@ -37,8 +37,8 @@ fn decide_gateways(
 }
 
 impl CrossRegionPoller {
-    pub(super) fn copies(&self) -> GlobalClusterSync {
-        GlobalClusterSync {
+    pub(super) fn copies(&self) -> GlobalRecordSynchronizer {
+        GlobalRecordSynchronizer {
             catalog: self.catalog.clone(),
             links: self.links.clone(),
             owner: self.owner.clone(),
@@ -50,14 +50,14 @@ impl CrossRegionPoller {
     pub(super) async fn gossip(
         &self,
         region: &RegionName,
-        confirmed: &mut AcknowledgedVersions,
+        confirmed: &mut AcknowledgedGlobalRecords,
     ) -> Result<(), CatalogError> {
         let all = self.catalog.view().list::<GlobalCluster>()?;
         let has_members = all.iter().any(|it| it.record.members.contains_key(region));
         let changed = all
             .into_iter()
             .filter(|it| confirmed.get(&it.id) != Some(&it.record));
-        let news = AcknowledgedVersions::from_iter(
+        let news = AcknowledgedGlobalRecords::from_iter(
             changed.take(RECORDS_AT_ONCE).map(|it| (it.id, it.record)),
         );
         if has_members || !news.is_empty() {

@@ -7,16 +7,18 @@ use quorate_base::{AccountId, Arn, Epoch, RegionName};
 
 use crate::clusters::model::GlobalMembership;
 use crate::clusters::model::{Cluster, ClusterSnapshot};
-use crate::decide::upgrade::default_group;
-use crate::model::{CrossRegionFollower, Instance, InstanceSettings, LogOffset, Snapshot};
+use crate::decide::major_upgrade::default_group;
+use crate::model::{
+    ArchivedLogOffset, Instance, InstanceSettings, RemoteFollowerRegistration, Snapshot,
+};
 
-/// The cross-region RPC that looks up an instance, cluster or snapshot. It takes a [`RemoteLookupRequest`], and returns the record if there is
+/// The cross-region RPC that looks up an instance, cluster or snapshot. It takes a [`CrossRegionLookupRequest`], and returns the record if there is
 /// one.
 pub const FIND: &str = "rds.find";
 /// The RPC with which a region polls the source instance of its replica or replicated backups. It takes a [`SourcePollRequest`], and returns
 /// [`SourcePollResponse`].
 pub(super) const VISIT: &str = "rds.visit";
-/// The RPC with which a replica cluster polls its source in another region. It takes a [`SourcePollRequest`], and returns a [`SourceClusterState`]
+/// The RPC with which a replica cluster polls its source in another region. It takes a [`SourcePollRequest`], and returns a [`PolledSourceCluster`]
 /// if replication can continue.
 pub(super) const VISIT_CLUSTER: &str = "rds.visit-cluster";
 /// The RPC that deregisters a cross-region replica or backup replication at its source. It takes the id of the ended `Following`
@@ -25,7 +27,7 @@ pub(super) const LEAVE: &str = "rds.leave";
 
 /// The record to look up in another region, by its id.
 #[derive(Serialize, Deserialize)]
-pub enum RemoteLookupRequest {
+pub enum CrossRegionLookupRequest {
     /// A DB instance.
     Instance(String),
     /// Look up the cluster with this id, together with its volume's record.
@@ -48,7 +50,7 @@ pub struct RemoteInstance {
 #[derive(Serialize, Deserialize)]
 pub(super) struct SourcePollRequest {
     pub(super) id: String,
-    pub(super) follower: CrossRegionFollower,
+    pub(super) follower: RemoteFollowerRegistration,
     /// Whether the source's region may register this follower anew. That holds if the follower would lose no data to a source that
     /// was restored to an earlier state.
     pub(super) may_begin: bool,
@@ -66,20 +68,20 @@ pub(super) enum SourcePollResponse {
     /// The source's region no longer knows this follower: it was restored to an earlier state, or has declared the follower's
     /// region lost.
     Forgotten,
-    There(Box<SourceInstanceState>),
+    There(Box<PolledSourceInstance>),
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct SourceInstanceState {
+pub(super) struct PolledSourceInstance {
     pub(super) name: String,
     pub(super) instance: Instance,
     /// A replica's initial snapshot (seed), or the automated snapshots, by identifier.
     pub(super) snapshots: Vec<(String, Snapshot)>,
-    pub(super) chains: Vec<LogChain<LogOffset>>,
+    pub(super) chains: Vec<LogChain<ArchivedLogOffset>>,
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct SourceClusterState {
+pub(super) struct PolledSourceCluster {
     pub(super) name: String,
     pub(super) cluster: Cluster,
     pub(super) seed: Option<ClusterSnapshot>,

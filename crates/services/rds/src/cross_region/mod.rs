@@ -3,22 +3,22 @@
 //! The destination region pulls the data; the source's region only answers. Must not know the API's requests.
 
 mod backups;
-mod clusters;
 mod global_gossip;
 mod messages;
 mod poller;
 mod relay;
+mod replica_clusters;
 mod replicas;
 mod replication_certificates;
 mod rpc_handlers;
 mod snapshot_copy;
 mod snapshot_sharing;
 
-pub use messages::{FIND, RemoteInstance, RemoteLookupRequest, arn_in, for_this_region};
+pub use messages::{CrossRegionLookupRequest, FIND, RemoteInstance, arn_in, for_this_region};
 pub use poller::CrossRegionPoller;
 pub use relay::CrossRegionRelay;
-pub use replication_certificates::CertificateInputs;
+pub use replication_certificates::EngineCertificateInputs;
 pub use rpc_handlers::route;
 pub use snapshot_copy::ManifestRewriter;
 pub use snapshot_copy::{pending_cluster_copy, pending_copy};
-pub use snapshot_sharing::CrossRegionHandlers;
+pub use snapshot_sharing::CrossRegionHandlerContext;

@@ -14,20 +14,20 @@ use tokio::task::JoinSet;
 use quorate_archive::{Archive, ArchiveError};
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{
-    Catalog, CatalogError, CatalogReplica, LinkError, Record, RegionLink, RegionLinks,
+    Catalog, CatalogError, CatalogReplica, CrossRegionCaller, Record, RegionLink, RegionLinkError,
     StoredRecord, Txn,
 };
 use quorate_neighbours::{NeighbourError, NeighbourRegion};
 
-use super::global_gossip::AcknowledgedVersions;
+use super::global_gossip::AcknowledgedGlobalRecords;
 use super::messages::{LEAVE, SourcePollRequest, SourcePollResponse, VISIT};
 use super::snapshot_copy::ManifestRewriter;
 use crate::clusters::model::{ClusterSnapshot, CrossRegionClusterSource};
-use crate::events::{ResourceOwner, instance_event};
+use crate::events::{RegionAccount, instance_event};
 use crate::global::GlobalCluster;
 use crate::model::{
-    CrossRegionFollower, CrossRegionPurpose, CrossRegionSource, EventCategory, Snapshot,
-    SnapshotStatus, SourceRegionContact,
+    CrossRegionInstanceSource, CrossRegionReplicationPurpose, EventCategory,
+    RemoteFollowerRegistration, Snapshot, SnapshotStatus, SourceRegionContact,
 };
 
 const STEP_EVERY: Duration = Duration::from_secs(1);
@@ -41,11 +41,11 @@ pub struct CrossRegionPoller {
     /// This region's catalog.
     pub catalog: Catalog,
     /// The links to other regions.
-    pub links: Arc<RegionLinks>,
+    pub links: Arc<CrossRegionCaller>,
     /// This region's backup archive, which receives the objects copied from other regions.
     pub archive: Option<Archive>,
     /// This region's name and AWS account, as its resources' ARNs have them.
-    pub owner: ResourceOwner,
+    pub owner: RegionAccount,
     /// The address that this host's endpoints share.
     pub endpoint_address: IpAddr,
     /// A scratch folder for objects that are being copied. It is emptied at each start.
@@ -83,7 +83,7 @@ impl CrossRegionPollError {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum CrossRegionJob {
+enum CrossRegionPollJob {
     Follow(String),
     FollowCluster(String),
     Copy(String),
@@ -124,7 +124,7 @@ impl CrossRegionPoller {
         }
     }
 
-    fn due(&self) -> Result<Vec<CrossRegionJob>, CatalogError> {
+    fn due(&self) -> Result<Vec<CrossRegionPollJob>, CatalogError> {
         let view = self.catalog.view();
         let mut copies = Vec::new();
         for StoredRecord {
@@ -134,7 +134,7 @@ impl CrossRegionPoller {
         } in view.list::<Snapshot>()?
         {
             let arrives = record.status == SnapshotStatus::Creating && record.copied_from.is_some();
-            copies.extend(arrives.then_some((revision, CrossRegionJob::Copy(id))));
+            copies.extend(arrives.then_some((revision, CrossRegionPollJob::Copy(id))));
         }
         for StoredRecord {
             id,
@@ -143,29 +143,29 @@ impl CrossRegionPoller {
         } in view.list::<ClusterSnapshot>()?
         {
             let arrives = record.status == SnapshotStatus::Creating && record.copied_from.is_some();
-            copies.extend(arrives.then_some((revision, CrossRegionJob::CopyCluster(id))));
+            copies.extend(arrives.then_some((revision, CrossRegionPollJob::CopyCluster(id))));
         }
         copies.sort();
-        let mut due: Vec<CrossRegionJob> = copies
+        let mut due: Vec<CrossRegionPollJob> = copies
             .into_iter()
             .take(COPIES_MAX)
             .map(|(_, job)| job)
             .collect();
         due.extend(
-            view.list::<CrossRegionSource>()?
+            view.list::<CrossRegionInstanceSource>()?
                 .into_iter()
-                .map(|stored| CrossRegionJob::Follow(stored.id)),
+                .map(|stored| CrossRegionPollJob::Follow(stored.id)),
         );
         due.extend(
             view.list::<CrossRegionClusterSource>()?
                 .into_iter()
-                .map(|stored| CrossRegionJob::FollowCluster(stored.id)),
+                .map(|stored| CrossRegionPollJob::FollowCluster(stored.id)),
         );
-        for StoredRecord { id, record, .. } in view.list::<CrossRegionFollower>()? {
+        for StoredRecord { id, record, .. } in view.list::<RemoteFollowerRegistration>()? {
             let is_unlinked = view
                 .read::<RegionLink>(record.region.as_str())?
                 .is_some_and(|link| link.record.token.is_none());
-            due.extend(is_unlinked.then_some(CrossRegionJob::Forget(id)));
+            due.extend(is_unlinked.then_some(CrossRegionPollJob::Forget(id)));
         }
         let globals = view.list::<GlobalCluster>()?;
         if !globals.is_empty() {
@@ -173,22 +173,22 @@ impl CrossRegionPoller {
                 self.copies()
                     .regions()?
                     .into_iter()
-                    .map(CrossRegionJob::Gossip),
+                    .map(CrossRegionPollJob::Gossip),
             );
         }
         due.extend(
             globals
                 .into_iter()
                 .filter(|it| it.record.members.contains_key(&self.owner.region))
-                .map(|it| CrossRegionJob::Report(it.id)),
+                .map(|it| CrossRegionPollJob::Report(it.id)),
         );
         Ok(due)
     }
 
-    async fn repeat(self: Arc<Self>, job: CrossRegionJob) {
+    async fn repeat(self: Arc<Self>, job: CrossRegionPollJob) {
         let mut worked_at = Instant::now();
         let mut is_reported = false;
-        let mut confirmed = AcknowledgedVersions::new();
+        let mut confirmed = AcknowledgedGlobalRecords::new();
         let mut globals = self.catalog.view().watch(&[key_of::<GlobalCluster>("")]);
         loop {
             match self.step(&job, &mut confirmed).await {
@@ -201,7 +201,7 @@ impl CrossRegionPoller {
             }
             tokio::select! {
                 // Send a change of a global cluster's record to the other region at once, because clients wait during a switchover.
-                Ok(()) = globals.changed(), if matches!(job, CrossRegionJob::Gossip(_)) => {}
+                Ok(()) = globals.changed(), if matches!(job, CrossRegionPollJob::Gossip(_)) => {}
                 () = tokio::time::sleep(STEP_EVERY) => {}
             }
         }
@@ -209,28 +209,30 @@ impl CrossRegionPoller {
 
     async fn step(
         &self,
-        job: &CrossRegionJob,
-        confirmed: &mut AcknowledgedVersions,
+        job: &CrossRegionPollJob,
+        confirmed: &mut AcknowledgedGlobalRecords,
     ) -> Result<(), CrossRegionPollError> {
         match job {
-            CrossRegionJob::Follow(id) => {
-                match self.catalog.view().read::<CrossRegionSource>(id)? {
+            CrossRegionPollJob::Follow(id) => {
+                match self.catalog.view().read::<CrossRegionInstanceSource>(id)? {
                     None => Ok(()),
                     Some(following) => match following.record.purpose {
-                        CrossRegionPurpose::Replica => self.follow_for_replica(&following).await,
-                        CrossRegionPurpose::Backups(days) => {
+                        CrossRegionReplicationPurpose::Replica => {
+                            self.follow_for_replica(&following).await
+                        }
+                        CrossRegionReplicationPurpose::Backups(days) => {
                             self.follow_backups(&following, days).await
                         }
                     },
                 }
             }
-            CrossRegionJob::FollowCluster(id) => self.follow_cluster(id).await,
-            CrossRegionJob::Gossip(region) => Ok(self.gossip(region, confirmed).await?),
-            CrossRegionJob::Report(id) => Ok(self.report_member(id).await?),
-            CrossRegionJob::Copy(id) => self.copy::<Snapshot>(id).await,
-            CrossRegionJob::CopyCluster(id) => self.copy::<ClusterSnapshot>(id).await,
-            CrossRegionJob::Forget(id) => {
-                self.commit(Txn::new().discard::<CrossRegionFollower>(id))
+            CrossRegionPollJob::FollowCluster(id) => self.follow_cluster(id).await,
+            CrossRegionPollJob::Gossip(region) => Ok(self.gossip(region, confirmed).await?),
+            CrossRegionPollJob::Report(id) => Ok(self.report_member(id).await?),
+            CrossRegionPollJob::Copy(id) => self.copy::<Snapshot>(id).await,
+            CrossRegionPollJob::CopyCluster(id) => self.copy::<ClusterSnapshot>(id).await,
+            CrossRegionPollJob::Forget(id) => {
+                self.commit(Txn::new().discard::<RemoteFollowerRegistration>(id))
                     .await
             }
         }
@@ -238,18 +240,18 @@ impl CrossRegionPoller {
 
     async fn report_waiting(
         &self,
-        job: &CrossRegionJob,
+        job: &CrossRegionPollJob,
         why: &str,
     ) -> Result<(), CrossRegionPollError> {
         let message = format!("The copy waits: {why}");
         match job {
-            CrossRegionJob::Follow(id) => self.lose_contact(id, why).await,
-            CrossRegionJob::FollowCluster(id) => self.lose_cluster(id, why).await,
-            CrossRegionJob::Copy(id) => {
+            CrossRegionPollJob::Follow(id) => self.lose_contact(id, why).await,
+            CrossRegionPollJob::FollowCluster(id) => self.lose_cluster(id, why).await,
+            CrossRegionPollJob::Copy(id) => {
                 self.commit(self.copy_event::<Snapshot>(id, &message, EventCategory::Notification))
                     .await
             }
-            CrossRegionJob::CopyCluster(id) => {
+            CrossRegionPollJob::CopyCluster(id) => {
                 self.commit(self.copy_event::<ClusterSnapshot>(
                     id,
                     &message,
@@ -257,13 +259,13 @@ impl CrossRegionPoller {
                 ))
                 .await
             }
-            CrossRegionJob::Gossip(region) => Ok(self.lose_members(region).await?),
-            CrossRegionJob::Report(_) | CrossRegionJob::Forget(_) => Ok(()),
+            CrossRegionPollJob::Gossip(region) => Ok(self.lose_members(region).await?),
+            CrossRegionPollJob::Report(_) | CrossRegionPollJob::Forget(_) => Ok(()),
         }
     }
 
     async fn lose_contact(&self, id: &str, why: &str) -> Result<(), CrossRegionPollError> {
-        let following = self.catalog.view().read::<CrossRegionSource>(id)?;
+        let following = self.catalog.view().read::<CrossRegionInstanceSource>(id)?;
         let Some(following) = following.filter(|stored| {
             matches!(
                 stored.record.contact,
@@ -272,7 +274,7 @@ impl CrossRegionPoller {
         }) else {
             return Ok(());
         };
-        let record = CrossRegionSource {
+        let record = CrossRegionInstanceSource {
             contact: SourceRegionContact::Lost(why.to_owned()),
             ..following.record.clone()
         };
@@ -312,14 +314,16 @@ impl CrossRegionPoller {
 
     pub(super) async fn visit(
         &self,
-        following: &CrossRegionSource,
+        following: &CrossRegionInstanceSource,
         visit: &SourcePollRequest,
     ) -> Result<SourcePollResponse, NeighbourError> {
         match NeighbourRegion::new(&self.links, &following.region)
             .ask(VISIT, visit)
             .await
         {
-            Err(NeighbourError::Link(LinkError::GivenUp(_))) => Ok(SourcePollResponse::Forgotten),
+            Err(NeighbourError::Link(RegionLinkError::GivenUp(_))) => {
+                Ok(SourcePollResponse::Forgotten)
+            }
             news => news,
         }
     }

@@ -28,7 +28,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::CertificateInputs;
+use super::EngineCertificateInputs;
 use super::messages::ReplicationTunnelTarget;
 use crate::offerings::EngineProgram;
 
@@ -61,7 +61,7 @@ impl CrossRegionRelay {
         replica: &str,
         (epoch, program): (Epoch, EngineProgram),
     ) -> io::Result<CrossRegionRelay> {
-        let forwarder = Arc::new(RelayForwarder {
+        let forwarder = Arc::new(RelayConnectionForwarder {
             issuer: issuer.clone(),
             view: view.clone(),
             ip,
@@ -82,7 +82,7 @@ impl CrossRegionRelay {
     }
 }
 
-struct RelayForwarder {
+struct RelayConnectionForwarder {
     issuer: EngineCertificateIssuer,
     view: View,
     ip: IpAddr,
@@ -91,7 +91,7 @@ struct RelayForwarder {
     program: EngineProgram,
 }
 
-impl RelayForwarder {
+impl RelayConnectionForwarder {
     async fn listen(self: Arc<Self>, listener: TcpListener) {
         let mut connections = JoinSet::new();
         loop {
@@ -110,8 +110,8 @@ impl RelayForwarder {
 
     async fn carry(self: Arc<Self>, mut client: TcpStream) -> io::Result<()> {
         client.set_nodelay(true)?;
-        let trust =
-            CertificateInputs::of(&self.view, &self.upstream.replica).map_err(io::Error::other)?;
+        let trust = EngineCertificateInputs::of(&self.view, &self.upstream.replica)
+            .map_err(io::Error::other)?;
         let acceptor = acceptor(&trust.server(&self.issuer, vec![self.ip.to_string()])?)
             .map_err(io::Error::other)?;
         let mut tunnel = self

@@ -2,12 +2,13 @@
 
 use quorate_control::{CatalogError, StoredRecord, Txn};
 
-use super::messages::{SourceInstanceState, SourcePollRequest, SourcePollResponse, arn_in};
+use super::messages::{PolledSourceInstance, SourcePollRequest, SourcePollResponse, arn_in};
 use super::poller::{CrossRegionPollError, CrossRegionPoller};
 use super::snapshot_copy::pending_copy;
 use crate::model::{
-    CrossRegionFollower, CrossRegionSource, DesiredState, Instance, InstanceOperation,
-    InstanceStatus, Snapshot, SnapshotStatus, SourceRegionContact,
+    CrossRegionInstanceSource, DesiredInstanceState, Instance, InstanceStatus,
+    QueuedInstanceOperation, RemoteFollowerRegistration, Snapshot, SnapshotStatus,
+    SourceRegionContact,
 };
 use crate::offerings::is_major_upgrade;
 
@@ -33,10 +34,11 @@ impl CrossRegionPoller {
 
     pub(super) async fn follow_for_replica(
         &self,
-        following: &StoredRecord<CrossRegionSource>,
+        following: &StoredRecord<CrossRegionInstanceSource>,
     ) -> Result<(), CrossRegionPollError> {
         let follows = |replica: &StoredRecord<Instance>| {
-            replica.record.source.is_some() && replica.record.desired != DesiredState::Deleted
+            replica.record.source.is_some()
+                && replica.record.desired != DesiredInstanceState::Deleted
         };
         let Some(replica) = self.replica(&following.id)?.filter(follows) else {
             return self.leave(&following.record.region, following).await;
@@ -52,7 +54,7 @@ impl CrossRegionPoller {
         let visit = SourcePollRequest {
             global: None,
             id: following.id.clone(),
-            follower: CrossRegionFollower {
+            follower: RemoteFollowerRegistration {
                 region: self.owner.region.clone(),
                 source: following.record.source.resource_id.clone(),
                 replica: Some(following.id.clone()),
@@ -92,10 +94,10 @@ impl CrossRegionPoller {
 
     fn note_source(
         &self,
-        following: &StoredRecord<CrossRegionSource>,
+        following: &StoredRecord<CrossRegionInstanceSource>,
         replica: &StoredRecord<Instance>,
         seed: Option<StoredRecord<Snapshot>>,
-        mut source: SourceInstanceState,
+        mut source: PolledSourceInstance,
     ) -> Txn {
         let mut txn = match following.record.contact {
             SourceRegionContact::Lost(_) => {
@@ -146,7 +148,7 @@ impl CrossRegionPoller {
     /// but not one of PostgreSQL.
     fn end(
         &self,
-        following: &StoredRecord<CrossRegionSource>,
+        following: &StoredRecord<CrossRegionInstanceSource>,
         replica: &StoredRecord<Instance>,
         why: &str,
     ) -> Txn {
@@ -154,9 +156,9 @@ impl CrossRegionPoller {
         if record.topology.serving.is_none() {
             record.status = InstanceStatus::Failed;
         } else if why == DELETED && !record.program().traits().replicates_pages {
-            record.order = Some(InstanceOperation::Promote);
+            record.order = Some(QueuedInstanceOperation::Promote);
         }
-        let ended = CrossRegionSource {
+        let ended = CrossRegionInstanceSource {
             contact: SourceRegionContact::Ended,
             ..following.record.clone()
         };

@@ -9,7 +9,7 @@ use std::io;
 use quorate_control::endpoint_name;
 use quorate_control::{Catalog, CatalogError, NodeRecord, RegionSecret, View};
 use quorate_postgres::REPLICATION_ROLE;
-use quorate_region::{EngineCertificateIssuer, IssuedCertificate, ReplicationAuthority};
+use quorate_region::{EngineCertificateIssuer, IssuedCertificate, ReplicationCa};
 
 use crate::blue_green::BlueGreenDeployment;
 use crate::clusters::model::Cluster;
@@ -22,7 +22,7 @@ const SECRET: &str = "replication";
 
 /// The inputs from which the TLS certificates of a DB instance's or cluster's engines are issued.
 #[derive(Clone, PartialEq, Eq)]
-pub struct CertificateInputs {
+pub struct EngineCertificateInputs {
     resource_id: String,
     replicas: BTreeSet<String>,
     /// The DNS names of the cluster's global writer endpoints, in all regions.
@@ -33,15 +33,15 @@ pub struct CertificateInputs {
     has_earlier_nodes: bool,
 }
 
-impl CertificateInputs {
+impl EngineCertificateInputs {
     /// Creates the key of the region's replication CAs, if there is none.
     pub async fn begin(catalog: &Catalog) -> Result<(), CatalogError> {
-        let fresh = ReplicationAuthority::make_key().expect("the system has random numbers");
+        let fresh = ReplicationCa::make_key().expect("the system has random numbers");
         RegionSecret::agree(catalog, SECRET, fresh).await.map(drop)
     }
 
     /// Reads the inputs for the certificates of a DB instance or an Aurora cluster.
-    pub fn of(view: &View, resource_id: &str) -> Result<CertificateInputs, CatalogError> {
+    pub fn of(view: &View, resource_id: &str) -> Result<EngineCertificateInputs, CatalogError> {
         let mut name = None;
         let mut replicas = BTreeSet::new();
         view.visit(|id, _, instance: &Instance| {
@@ -71,7 +71,7 @@ impl CertificateInputs {
                 .into_iter()
                 .map(|it| it.record.green.resource_id),
         );
-        Ok(CertificateInputs {
+        Ok(EngineCertificateInputs {
             global_names: global_names(view, resource_id)?,
             resource_id: resource_id.to_owned(),
             replicas,
@@ -102,21 +102,21 @@ impl CertificateInputs {
         let last = issued.chain_pem.rfind("-----BEGIN").unwrap_or(0);
         issued.root_pem += &issued.chain_pem[last..];
         for resource_id in self.replicas.iter().chain([&self.resource_id]) {
-            let authority = ReplicationAuthority::of(key, resource_id).map_err(io::Error::other)?;
+            let authority = ReplicationCa::of(key, resource_id).map_err(io::Error::other)?;
             issued.root_pem += authority.certificate_pem();
         }
         Ok(issued)
     }
 
     /// Whether the replication client certificate issued under these trust settings is still valid under the `later` ones.
-    pub fn has_same_client(&self, later: &CertificateInputs) -> bool {
+    pub fn has_same_client(&self, later: &EngineCertificateInputs) -> bool {
         (&self.key, self.has_earlier_nodes) == (&later.key, later.has_earlier_nodes)
     }
 
     /// Issues the TLS client certificate with which this database's engines connect to a primary for replication.
     pub fn client(&self, issuer: &EngineCertificateIssuer) -> io::Result<IssuedCertificate> {
         let issued = match self.key.as_ref().filter(|_| !self.has_earlier_nodes) {
-            Some(key) => ReplicationAuthority::of(key, &self.resource_id)
+            Some(key) => ReplicationCa::of(key, &self.resource_id)
                 .and_then(|own| own.client(REPLICATION_ROLE, issuer)),
             None => issuer.client(REPLICATION_ROLE),
         };

@@ -6,36 +6,37 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_control::{Catalog, CatalogError, RegionLinks, StoredRecord, Txn, View};
-use quorate_kms::{KeyError, require_usable};
-use quorate_neighbours::{BackupShares, offer, offer_tunnels};
+use quorate_control::{Catalog, CatalogError, CrossRegionCaller, StoredRecord, Txn, View};
+use quorate_kms::{KeyUseError, require_usable};
+use quorate_neighbours::{RegionBackupShares, offer, offer_tunnels};
 use quorate_region::EngineCertificateIssuer;
 use quorate_region::transport::RpcRouter;
 
-use super::clusters::cluster_of;
 use super::messages::{
-    FIND, LEAVE, RemoteInstance, RemoteLookupRequest, ReplicationTunnelTarget, SourceClusterState,
-    SourceInstanceState, SourcePollRequest, SourcePollResponse, VISIT, VISIT_CLUSTER,
+    CrossRegionLookupRequest, FIND, LEAVE, PolledSourceCluster, PolledSourceInstance,
+    RemoteInstance, ReplicationTunnelTarget, SourcePollRequest, SourcePollResponse, VISIT,
+    VISIT_CLUSTER,
 };
-use super::{CertificateInputs, CrossRegionHandlers, relay};
+use super::replica_clusters::cluster_of;
+use super::{CrossRegionHandlerContext, EngineCertificateInputs, relay};
 use crate::clusters::model::GlobalMembership;
 use crate::clusters::model::{Cluster, ClusterSnapshot, CrossRegionClusterSource, VolumeRecord};
 use crate::clusters::transitions::without_seed;
 use crate::global::{GlobalCluster, member_of};
 use crate::model::{
-    CrossRegionFollower, DesiredState, Instance, InstanceBackup, Snapshot, SnapshotStatus,
-    resource_id,
+    DesiredInstanceState, Instance, InstanceContinuousBackup, RemoteFollowerRegistration, Snapshot,
+    SnapshotStatus, resource_id,
 };
 use crate::offerings::EngineProgram;
 
 /// Registers the RPC handlers for other regions.
 pub fn route(
-    node: &CrossRegionHandlers,
-    links: &Arc<RegionLinks>,
+    node: &CrossRegionHandlerContext,
+    links: &Arc<CrossRegionCaller>,
     issuer: EngineCertificateIssuer,
     router: &mut RpcRouter,
 ) {
-    let [finds, visits, cluster_visits] = [node; 3].map(CrossRegionHandlers::clone);
+    let [finds, visits, cluster_visits] = [node; 3].map(CrossRegionHandlerContext::clone);
     let [leaves, tunnels] = [&node.catalog; 2].map(Catalog::clone);
     offer(links, router, FIND, move |from, wanted| {
         find(finds.clone(), from, wanted)
@@ -50,7 +51,7 @@ pub fn route(
         let catalog = leaves.clone();
         async move {
             let txn = without_seed(catalog.view(), Txn::new(), &id)?
-                .discard::<CrossRegionFollower>(&CrossRegionFollower::id(&from, &id));
+                .discard::<RemoteFollowerRegistration>(&RemoteFollowerRegistration::id(&from, &id));
             catalog.commit(txn).await.map(drop)
         }
     });
@@ -64,15 +65,15 @@ pub fn route(
 }
 
 async fn find(
-    node: CrossRegionHandlers,
+    node: CrossRegionHandlerContext,
     from: RegionName,
-    wanted: RemoteLookupRequest,
-) -> Result<Value, KeyError> {
+    wanted: CrossRegionLookupRequest,
+) -> Result<Value, KeyUseError> {
     let catalog = &node.catalog;
     Ok(match wanted {
-        RemoteLookupRequest::Instance(id) => {
+        CrossRegionLookupRequest::Instance(id) => {
             let instances = catalog.list::<Instance>().await?;
-            let followers = catalog.view().list::<CrossRegionFollower>()?;
+            let followers = catalog.view().list::<RemoteFollowerRegistration>()?;
             json!(instances.iter().find(|stored| stored.id == id).map(
                 |StoredRecord { record, .. }| {
                     let here = instances
@@ -88,7 +89,7 @@ async fn find(
                 }
             ))
         }
-        RemoteLookupRequest::Cluster(id) => match catalog.read::<Cluster>(&id).await? {
+        CrossRegionLookupRequest::Cluster(id) => match catalog.read::<Cluster>(&id).await? {
             Some(StoredRecord { record, .. }) => json!(
                 catalog
                     .view()
@@ -97,7 +98,7 @@ async fn find(
             ),
             None => Value::Null,
         },
-        RemoteLookupRequest::Snapshot(id) => match catalog.read::<Snapshot>(&id).await? {
+        CrossRegionLookupRequest::Snapshot(id) => match catalog.read::<Snapshot>(&id).await? {
             Some(StoredRecord { record, .. }) => {
                 require_usable(catalog.view(), record.settings.recorded.key.as_deref())?;
                 node.share(&from, &record).await?;
@@ -105,7 +106,7 @@ async fn find(
             }
             None => Value::Null,
         },
-        RemoteLookupRequest::ClusterSnapshot(id) => {
+        CrossRegionLookupRequest::ClusterSnapshot(id) => {
             match catalog.read::<ClusterSnapshot>(&id).await? {
                 Some(StoredRecord { record, .. }) => {
                     require_usable(catalog.view(), record.settings.recorded.key.as_deref())?;
@@ -119,23 +120,24 @@ async fn find(
 }
 
 async fn receive(
-    node: CrossRegionHandlers,
+    node: CrossRegionHandlerContext,
     from: RegionName,
     visit: SourcePollRequest,
 ) -> Result<SourcePollResponse, CatalogError> {
     let catalog = &node.catalog;
-    let id = CrossRegionFollower::id(&from, &visit.id);
-    let follower = CrossRegionFollower {
+    let id = RemoteFollowerRegistration::id(&from, &visit.id);
+    let follower = RemoteFollowerRegistration {
         region: from.clone(),
         ..visit.follower
     };
-    let known = catalog.read::<CrossRegionFollower>(&id).await?;
+    let known = catalog.read::<RemoteFollowerRegistration>(&id).await?;
     if known.is_none() && !visit.may_begin {
         return Ok(SourcePollResponse::Forgotten);
     }
     let mut instances = catalog.view().list::<Instance>()?.into_iter();
     let source = instances.find(|stored| stored.record.resource_id == follower.source);
-    let Some(source) = source.filter(|stored| stored.record.desired != DesiredState::Deleted)
+    let Some(source) =
+        source.filter(|stored| stored.record.desired != DesiredInstanceState::Deleted)
     else {
         return Ok(SourcePollResponse::Deleted);
     };
@@ -155,13 +157,13 @@ async fn receive(
         snapshots.retain(|stored| {
             stored.record.automated && stored.record.status == SnapshotStatus::Available
         });
-        BackupShares::of(catalog, &from)
-            .open_folder(InstanceBackup::folder(&follower.source))
+        RegionBackupShares::of(catalog, &from)
+            .open_folder(InstanceContinuousBackup::folder(&follower.source))
             .await?;
         chains.extend(
             catalog
                 .view()
-                .read::<InstanceBackup>(&follower.source)?
+                .read::<InstanceContinuousBackup>(&follower.source)?
                 .into_iter()
                 .flat_map(|log| log.record.chains),
         );
@@ -180,7 +182,7 @@ async fn receive(
         .into_iter()
         .map(|stored| (stored.id, stored.record))
         .collect();
-    Ok(SourcePollResponse::There(Box::new(SourceInstanceState {
+    Ok(SourcePollResponse::There(Box::new(PolledSourceInstance {
         name: source.id,
         instance: source.record,
         snapshots,
@@ -192,7 +194,7 @@ async fn receive(
 fn keep_seed(
     mut txn: Txn,
     source: &StoredRecord<Instance>,
-    follower: &CrossRegionFollower,
+    follower: &RemoteFollowerRegistration,
     seed: Option<String>,
     snapshots: &mut Vec<StoredRecord<Snapshot>>,
 ) -> Txn {
@@ -227,17 +229,17 @@ fn keep_seed(
 }
 
 async fn receive_for_cluster(
-    node: CrossRegionHandlers,
+    node: CrossRegionHandlerContext,
     from: RegionName,
     visit: SourcePollRequest,
-) -> Result<Option<SourceClusterState>, CatalogError> {
+) -> Result<Option<PolledSourceCluster>, CatalogError> {
     let catalog = &node.catalog;
-    let id = CrossRegionFollower::id(&from, &visit.id);
-    let mut follower = CrossRegionFollower {
+    let id = RemoteFollowerRegistration::id(&from, &visit.id);
+    let mut follower = RemoteFollowerRegistration {
         region: from.clone(),
         ..visit.follower
     };
-    let known = catalog.read::<CrossRegionFollower>(&id).await?;
+    let known = catalog.read::<RemoteFollowerRegistration>(&id).await?;
     let source = match &visit.global {
         Some(theirs) => global_primary(catalog.view(), &from, theirs)?,
         None => cluster_of(catalog.view(), &follower.source)?
@@ -267,7 +269,7 @@ async fn receive_for_cluster(
     if let Some(seed) = &seed {
         node.share(&from, &seed.record).await?;
     }
-    Ok(Some(SourceClusterState {
+    Ok(Some(PolledSourceCluster {
         name: source.id,
         cluster: source.record,
         seed: seed.map(|seed| seed.record),
@@ -299,13 +301,14 @@ fn primary_of(
     view: &View,
     from: &RegionName,
     upstream: &ReplicationTunnelTarget,
-) -> Result<Option<(SocketAddr, EngineProgram, CertificateInputs)>, CatalogError> {
-    let Some(follower) =
-        view.read::<CrossRegionFollower>(&CrossRegionFollower::id(from, &upstream.replica))?
+) -> Result<Option<(SocketAddr, EngineProgram, EngineCertificateInputs)>, CatalogError> {
+    let Some(follower) = view.read::<RemoteFollowerRegistration>(
+        &RemoteFollowerRegistration::id(from, &upstream.replica),
+    )?
     else {
         return Ok(None);
     };
-    let trust = CertificateInputs::of(view, &follower.record.source)?;
+    let trust = EngineCertificateInputs::of(view, &follower.record.source)?;
     if let Some(StoredRecord { record, .. }) = cluster_of(view, &follower.record.source)? {
         let writer = record
             .writer_member()

@@ -12,10 +12,10 @@ use quorate_cipher::ScratchFile;
 use quorate_control::{Record, Txn};
 use quorate_neighbours::{NeighbourError, NeighbourRegion};
 
-use super::messages::{FIND, RemoteLookupRequest, arn_in, for_this_region};
+use super::messages::{CrossRegionLookupRequest, FIND, arn_in, for_this_region};
 use super::poller::{CrossRegionPollError, CrossRegionPoller};
 use crate::clusters::model::ClusterSnapshot;
-use crate::events::{ResourceOwner, instance_snapshot_event, snapshot_event};
+use crate::events::{RegionAccount, instance_snapshot_event, snapshot_event};
 use crate::model::{Event, EventCategory, Snapshot, SnapshotObject, SnapshotStatus, resource_id};
 
 /// Rewrites a manifest so that it names its parts below a folder. Returns it with the parts' former names, or why it cannot be read.
@@ -27,7 +27,7 @@ pub(crate) fn folder_of_copies(region: &RegionName) -> String {
 
 /// The initial record of this region's copy of the snapshot `id`, which is in the region `from`.
 pub fn pending_copy(
-    here: &ResourceOwner,
+    here: &RegionAccount,
     from: &RegionName,
     id: &str,
     snapshot: &Snapshot,
@@ -77,12 +77,13 @@ fn move_packs(bytes: &[u8], folder: &str) -> Result<(Vec<u8>, Vec<String>), Stri
     Ok((manifest.encode().map_err(|error| error.to_string())?, names))
 }
 
-type EventBuilder = fn(UnixMillis, &ResourceOwner, &str, &str, EventCategory) -> (String, Event);
+type SnapshotCopyEventFn =
+    fn(UnixMillis, &RegionAccount, &str, &str, EventCategory) -> (String, Event);
 
 /// A DB snapshot or DB cluster snapshot that can be copied from another region.
 pub(super) trait CopyableSnapshot: Record {
-    const EVENT: EventBuilder;
-    const WANTED: fn(String) -> RemoteLookupRequest;
+    const EVENT: SnapshotCopyEventFn;
+    const WANTED: fn(String) -> CrossRegionLookupRequest;
 
     fn status(&mut self) -> &mut SnapshotStatus;
 
@@ -94,8 +95,8 @@ pub(super) trait CopyableSnapshot: Record {
 }
 
 impl CopyableSnapshot for Snapshot {
-    const EVENT: EventBuilder = instance_snapshot_event;
-    const WANTED: fn(String) -> RemoteLookupRequest = RemoteLookupRequest::Snapshot;
+    const EVENT: SnapshotCopyEventFn = instance_snapshot_event;
+    const WANTED: fn(String) -> CrossRegionLookupRequest = CrossRegionLookupRequest::Snapshot;
 
     fn status(&mut self) -> &mut SnapshotStatus {
         &mut self.status
@@ -112,8 +113,9 @@ impl CopyableSnapshot for Snapshot {
 }
 
 impl CopyableSnapshot for ClusterSnapshot {
-    const EVENT: EventBuilder = snapshot_event;
-    const WANTED: fn(String) -> RemoteLookupRequest = RemoteLookupRequest::ClusterSnapshot;
+    const EVENT: SnapshotCopyEventFn = snapshot_event;
+    const WANTED: fn(String) -> CrossRegionLookupRequest =
+        CrossRegionLookupRequest::ClusterSnapshot;
 
     fn status(&mut self) -> &mut SnapshotStatus {
         &mut self.status

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use quorate_archive::{Archive, ArchiveError};
 use quorate_base::RegionName;
 use quorate_control::{Catalog, CatalogError};
-use quorate_neighbours::BackupShares;
+use quorate_neighbours::RegionBackupShares;
 
 use super::snapshot_copy::{CopyableSnapshot, ManifestRewriter};
 
 /// The dependencies of a node's RPC handlers for other regions.
 #[derive(Clone)]
-pub struct CrossRegionHandlers {
+pub struct CrossRegionHandlerContext {
     /// This region's catalog.
     pub catalog: Catalog,
     /// This region's archive.
@@ -20,7 +20,7 @@ pub struct CrossRegionHandlers {
     pub move_cluster_manifest: ManifestRewriter,
 }
 
-impl CrossRegionHandlers {
+impl CrossRegionHandlerContext {
     /// Lets another region read a snapshot's archive objects. Some may be in earlier snapshots' folders, so the manifest is read to
     /// find them.
     pub(super) async fn share(
@@ -41,7 +41,7 @@ impl CrossRegionHandlers {
                 Some(name.rsplit_once('/')?.0.to_owned())
             })))
         };
-        BackupShares::of(&self.catalog, with)
+        RegionBackupShares::of(&self.catalog, with)
             .open(object, folders)
             .await
     }

@@ -12,12 +12,12 @@ const SLOW: Duration = Duration::from_secs(10);
 
 /// An agent's tracking of its standby's apply backlog.
 #[derive(Debug, Default)]
-pub struct ApplyBacklog {
+pub struct ApplyBacklogTracker {
     behind_since: Option<Instant>,
     ordered_since: Option<Instant>,
 }
 
-impl ApplyBacklog {
+impl ApplyBacklogTracker {
     /// Records the standby's apply lag in whole seconds (`behind_s`; none when all is applied), and returns how soon it could take
     /// over. `is_ordered` says whether a planned failover is requested.
     pub fn poll(
@@ -50,7 +50,7 @@ mod tests {
     /// come the expected `waits` and `is_slow`.
     fn play(rows: &[(u64, Option<u64>, bool, bool, bool)]) {
         let start = Instant::now();
-        let mut backlog = ApplyBacklog::default();
+        let mut backlog = ApplyBacklogTracker::default();
         for &(second, behind_s, is_ordered, waits, is_slow) in rows {
             let seen = backlog.poll(behind_s, is_ordered, start + Duration::from_secs(second));
             assert_eq!(

@@ -9,26 +9,26 @@ use quorate_control::StoredRecord;
 
 use crate::model::SnapshotStatus;
 use crate::model::{
-    DesiredState, Instance, InstanceBackup, InstanceRestore, InstanceStatus, LogOffset,
-    LogToReplay, Snapshot,
+    ArchivedLogOffset, DesiredInstanceState, Instance, InstanceContinuousBackup,
+    InstanceRestoreSource, InstanceStatus, LogToReplay, Snapshot,
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
 /// The next step for a DB instance's automated backups: taking or deleting snapshots, or deleting archived log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum BackupStep<'s> {
+pub enum AutomatedBackupStep<'s> {
     /// Take another automated snapshot.
     Take,
     /// Delete the automated snapshot with this identifier.
     Remove(&'s str),
     /// Delete these automated snapshots, whose retention has ended, and the archived log that only they need.
-    Expire(ExpiredBackups<LogOffset>),
+    Expire(ExpiredBackups<ArchivedLogOffset>),
 }
 
 /// The automated snapshots that can serve as base backups for PITR.
 #[must_use]
-pub fn bases_of(automated: &[(&str, &Snapshot)]) -> Vec<BaseBackup<LogOffset>> {
+pub fn bases_of(automated: &[(&str, &Snapshot)]) -> Vec<BaseBackup<ArchivedLogOffset>> {
     let base = |(id, snapshot): &(&str, &Snapshot)| {
         let object = snapshot.object.as_ref()?;
         let is_complete = snapshot.status == SnapshotStatus::Available;
@@ -55,7 +55,7 @@ pub fn automated_of<'s>(
 /// The PITR windows of an instance that retains backups for `days`, oldest first.
 #[must_use]
 pub fn restorable_to(
-    log: &InstanceBackup,
+    log: &InstanceContinuousBackup,
     automated: &[(&str, &Snapshot)],
     days: u32,
     now: UnixMillis,
@@ -70,12 +70,12 @@ pub fn restorable_to(
 /// When that point in time cannot be restored.
 pub fn choose_restore(
     resource_id: &str,
-    log: &InstanceBackup,
+    log: &InstanceContinuousBackup,
     automated: &[(&str, &Snapshot)],
     days: u32,
     to: Option<UnixMillis>,
     now: UnixMillis,
-) -> Result<InstanceRestore, UnrestorableReason> {
+) -> Result<InstanceRestoreSource, UnrestorableReason> {
     let latest = restorable_to(log, automated, days, now)
         .last()
         .map(|s| s.latest);
@@ -83,7 +83,7 @@ pub fn choose_restore(
     let plan = decide_restore(&log.chains, &bases_of(automated), days, restore_time, now)?;
     let base = automated.iter().find(|(id, _)| *id == plan.base);
     let object = base.and_then(|(_, snapshot)| snapshot.object.clone());
-    Ok(InstanceRestore {
+    Ok(InstanceRestoreSource {
         snapshot: plan.base,
         object: object.ok_or(UnrestorableReason::Nothing)?,
         log: Some(LogToReplay {
@@ -100,13 +100,13 @@ pub fn choose_restore(
 pub fn decide_backup<'s>(
     instance: &Instance,
     automated: &[(&'s str, &Snapshot)],
-    log: &InstanceBackup,
+    log: &InstanceContinuousBackup,
     now: UnixMillis,
-) -> Option<BackupStep<'s>> {
+) -> Option<AutomatedBackupStep<'s>> {
     let days = instance.settings.backup_retention_days;
     let bases = bases_of(automated);
     if let Some(expired) = expired(log, &bases, days, now) {
-        return Some(BackupStep::Expire(expired));
+        return Some(AutomatedBackupStep::Expire(expired));
     }
     let whole = |s: &Snapshot| s.status == SnapshotStatus::Available;
     let available = automated.iter().filter(|(_, snapshot)| whole(snapshot));
@@ -123,10 +123,10 @@ pub fn decide_backup<'s>(
         }
     };
     if let Some((id, _)) = automated.iter().find(|snapshot| is_old(snapshot)) {
-        return Some(BackupStep::Remove(id));
+        return Some(AutomatedBackupStep::Remove(id));
     }
-    let is_free =
-        instance.status == InstanceStatus::Available && instance.desired == DesiredState::Running;
+    let is_free = instance.status == InstanceStatus::Available
+        && instance.desired == DesiredInstanceState::Running;
     if days == 0 || !is_free {
         return None;
     }
@@ -143,7 +143,7 @@ pub fn decide_backup<'s>(
     let suspect_since = log.suspect.as_ref().map(|suspect| suspect.since);
     let doubted = failed.map(|trial| trial.began).max(suspect_since);
     if doubted.is_some_and(|doubted| began.clone().all(|(at, _)| at < doubted)) {
-        return Some(BackupStep::Take);
+        return Some(AutomatedBackupStep::Take);
     }
     let is_due = if open_chain(&log.chains).is_some() {
         is_base_due(&log.chains, &bases, began.max(), window, now)
@@ -152,17 +152,17 @@ pub fn decide_backup<'s>(
         let in_window = daily_window_began(window, now).is_some_and(|window| newest < window);
         in_window || now.millis_since(newest) > BASE_AGE_MAX_MS
     };
-    is_due.then_some(BackupStep::Take)
+    is_due.then_some(AutomatedBackupStep::Take)
 }
 
 /// The backups whose retention has ended. Their age counts from the latest restorable time, so an instance whose archiving has
 /// stalled keeps them.
 fn expired(
-    log: &InstanceBackup,
-    bases: &[BaseBackup<LogOffset>],
+    log: &InstanceContinuousBackup,
+    bases: &[BaseBackup<ArchivedLogOffset>],
     days: u32,
     now: UnixMillis,
-) -> Option<ExpiredBackups<LogOffset>> {
+) -> Option<ExpiredBackups<ArchivedLogOffset>> {
     if log.chains.is_empty() {
         return None;
     }
@@ -184,7 +184,7 @@ fn expired(
 
 #[cfg(test)]
 mod tests {
-    use quorate_backup::{LogChain, LogFileSeries};
+    use quorate_backup::{ArchivedLogRun, LogChain};
 
     use super::*;
     use crate::model::{InstanceSettings, SnapshotObject};
@@ -217,11 +217,11 @@ mod tests {
             })
             .collect();
         let borrowed: Vec<_> = snapshots.iter().map(|(id, s)| (id.as_str(), s)).collect();
-        let none = InstanceBackup::default();
+        let none = InstanceContinuousBackup::default();
         decide_backup(instance, &borrowed, &none, NOW).map(|step| match step {
-            BackupStep::Take => String::from("take"),
-            BackupStep::Remove(id) => id.to_owned(),
-            BackupStep::Expire(expired) => format!("{expired:?}"),
+            AutomatedBackupStep::Take => String::from("take"),
+            AutomatedBackupStep::Remove(id) => id.to_owned(),
+            AutomatedBackupStep::Expire(expired) => format!("{expired:?}"),
         })
     }
 
@@ -264,14 +264,17 @@ mod tests {
     }
 
     /// Builds an archived log of this many hours in two folders, with a base snapshot at the start of each.
-    fn with_log(instance: &Instance, hours: u64) -> (InstanceBackup, Vec<(String, Snapshot)>) {
-        let run = |folder: &str, after, end| LogFileSeries {
+    fn with_log(
+        instance: &Instance,
+        hours: u64,
+    ) -> (InstanceContinuousBackup, Vec<(String, Snapshot)>) {
+        let run = |folder: &str, after, end| ArchivedLogRun {
             folder: folder.to_owned(),
-            after: LogOffset(after),
-            end: LogOffset(end),
+            after: ArchivedLogOffset(after),
+            end: ArchivedLogOffset(end),
             files: 1,
         };
-        let log = InstanceBackup {
+        let log = InstanceContinuousBackup {
             chains: vec![LogChain {
                 since: ago(hours),
                 until: NOW,
@@ -279,14 +282,14 @@ mod tests {
                 runs: vec![run("a", 0, 10), run("b", 10, 20)],
                 ended: None,
             }],
-            ..InstanceBackup::default()
+            ..InstanceContinuousBackup::default()
         };
         let base = |id: &str, place, at| {
             let object = SnapshotObject {
                 name: id.to_owned(),
                 size_bytes: 1,
                 data_bytes: 1,
-                log_from: Some(LogOffset(place)),
+                log_from: Some(ArchivedLogOffset(place)),
                 complete_at: Some(at),
             };
             let snapshot = Snapshot {
@@ -320,8 +323,9 @@ mod tests {
         let (log, bases) = with_log(&instance, 60);
         let borrowed: Vec<_> = bases.iter().map(|(id, s)| (id.as_str(), s)).collect();
         let due = decide_backup(&instance, &[], &log, NOW);
-        assert_eq!(due, Some(BackupStep::Take), "a new instance, too");
-        let Some(BackupStep::Expire(expired)) = decide_backup(&instance, &borrowed, &log, NOW)
+        assert_eq!(due, Some(AutomatedBackupStep::Take), "a new instance, too");
+        let Some(AutomatedBackupStep::Expire(expired)) =
+            decide_backup(&instance, &borrowed, &log, NOW)
         else {
             panic!("the first base is older than a day, and so is the second");
         };
@@ -335,7 +339,8 @@ mod tests {
             },
             ..instance
         };
-        let Some(BackupStep::Expire(expired)) = decide_backup(&off, &borrowed, &log, NOW) else {
+        let Some(AutomatedBackupStep::Expire(expired)) = decide_backup(&off, &borrowed, &log, NOW)
+        else {
             panic!("backups are off");
         };
         assert_eq!(

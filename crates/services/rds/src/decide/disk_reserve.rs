@@ -14,14 +14,14 @@ const RESERVE_BYTES_MAX: u64 = 1 << 30;
 
 /// A file system's size and free space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DiskUsage {
+pub struct FileSystemSpace {
     /// The file system's total size, in bytes.
     pub total_bytes: u64,
     /// The bytes that an engine could still write.
     pub free_bytes: u64,
 }
 
-impl DiskUsage {
+impl FileSystemSpace {
     fn reserve_bytes(self) -> u64 {
         (self.total_bytes / 10).clamp(RESERVE_BYTES_MIN, RESERVE_BYTES_MAX)
     }
@@ -55,7 +55,7 @@ impl DiskUsage {
     #[must_use]
     pub fn temporary_bytes_max(self, present_bytes: u64) -> u64 {
         let free_bytes = self.free_bytes.saturating_add(present_bytes);
-        DiskUsage { free_bytes, ..self }
+        FileSystemSpace { free_bytes, ..self }
             .spare_bytes()
             .max(self.reserve_bytes() / 16)
     }
@@ -75,7 +75,7 @@ mod tests {
             (400, false, 64, [true, true], [false, true]),
             (200, false, 64, [true, true], [true, true]),
         ] {
-            let disk = DiskUsage {
+            let disk = FileSystemSpace {
                 total_bytes: 100 << 30,
                 free_bytes: free_mib << 20,
             };

@@ -7,7 +7,9 @@
 
 use quorate_base::NodeId;
 
-use crate::model::{DesiredState, InstanceOperation, InstanceTopology, MemberState};
+use crate::model::{
+    CopyLifecycleState, DesiredInstanceState, InstanceTopology, QueuedInstanceOperation,
+};
 
 /// The inputs of the failover decision: one consistent snapshot of the catalog and of the nodes' sessions.
 #[derive(Debug, Clone)]
@@ -15,9 +17,9 @@ pub struct FailoverInputs<'a> {
     /// The instance's topology.
     pub topology: &'a InstanceTopology,
     /// Whether the instance's engines should be running, stopped or deleted.
-    pub desired: DesiredState,
+    pub desired: DesiredInstanceState,
     /// The user's last one-off request, such as a reboot with failover.
-    pub order: Option<&'a InstanceOperation>,
+    pub order: Option<&'a QueuedInstanceOperation>,
     /// Whether the primary's node may still act on its lease.
     pub primary_alive: bool,
     /// Whether the standby's node is alive: it renews its session with the catalog's leader.
@@ -59,7 +61,7 @@ pub fn decide_failover(facts: &FailoverInputs<'_>) -> FailoverDecision {
         only_standby_is_intact,
         only_standby_stays,
     } = facts;
-    if *desired != DesiredState::Running || topology.primary.is_none() {
+    if *desired != DesiredInstanceState::Running || topology.primary.is_none() {
         return FailoverDecision::Stay;
     }
     let promotable = topology
@@ -67,16 +69,17 @@ pub fn decide_failover(facts: &FailoverInputs<'_>) -> FailoverDecision {
         .filter(|_| topology.in_sync && *standby_alive)
         .map(|(node, _)| node.clone());
     let primary = topology.primary_member();
-    let has_lost_its_data = primary.is_some_and(|member| member.state == MemberState::Failed);
+    let has_lost_its_data =
+        primary.is_some_and(|member| member.state == CopyLifecycleState::Failed);
     let reason = if topology.is_primary_behind() {
         Some("the primary's data is older than the standby's")
     } else if topology.primary_down && *primary_alive {
         Some("the database engine of the primary stopped")
     } else if !primary_alive {
         Some("the primary's zone does not answer")
-    } else if matches!(order, Some(InstanceOperation::RebootWithFailover)) {
+    } else if matches!(order, Some(QueuedInstanceOperation::RebootWithFailover)) {
         Some("a user asked for it")
-    } else if matches!(order, Some(InstanceOperation::HandOver)) {
+    } else if matches!(order, Some(QueuedInstanceOperation::HandOver)) {
         Some("the standby runs with the new class or version")
     } else if *only_standby_has_space && topology.is_serving() {
         Some("the primary has no storage left")
@@ -114,7 +117,7 @@ mod tests {
     fn topology(in_sync: bool, primary_down: bool) -> InstanceTopology {
         let member = InstanceMember {
             behind: None,
-            state: MemberState::Running,
+            state: CopyLifecycleState::Running,
             address: None,
             incarnation: 0,
             since: UnixMillis(0),
@@ -136,8 +139,8 @@ mod tests {
         let [in_sync, primary_down, primary_alive, standby_alive, ordered] = row;
         decide_failover(&FailoverInputs {
             topology: &topology(in_sync, primary_down),
-            desired: DesiredState::Running,
-            order: ordered.then_some(&InstanceOperation::RebootWithFailover),
+            desired: DesiredInstanceState::Running,
+            order: ordered.then_some(&QueuedInstanceOperation::RebootWithFailover),
             primary_alive,
             standby_alive,
             only_standby_has_space: false,
@@ -190,7 +193,7 @@ mod tests {
         for in_sync in [true, false] {
             let facts = FailoverInputs {
                 topology: &topology(in_sync, false),
-                desired: DesiredState::Running,
+                desired: DesiredInstanceState::Running,
                 order: None,
                 primary_alive: true,
                 standby_alive: true,
@@ -208,7 +211,7 @@ mod tests {
         for (in_sync, standby_alive) in [(true, true), (false, true), (true, false)] {
             let facts = FailoverInputs {
                 topology: &topology(in_sync, false),
-                desired: DesiredState::Running,
+                desired: DesiredInstanceState::Running,
                 order: None,
                 primary_alive: true,
                 standby_alive,
@@ -226,7 +229,7 @@ mod tests {
         for in_sync in [false, true] {
             let facts = FailoverInputs {
                 topology: &topology(in_sync, false),
-                desired: DesiredState::Running,
+                desired: DesiredInstanceState::Running,
                 order: None,
                 primary_alive: true,
                 standby_alive: true,
@@ -258,11 +261,11 @@ mod tests {
     #[test]
     fn a_primary_without_its_data_waits_for_its_standby() {
         let mut topology = topology(true, true);
-        topology.members.get_mut(&node('a')).unwrap().state = MemberState::Failed;
+        topology.members.get_mut(&node('a')).unwrap().state = CopyLifecycleState::Failed;
         for standby_alive in [false, true] {
             let decision = decide_failover(&FailoverInputs {
                 topology: &topology,
-                desired: DesiredState::Running,
+                desired: DesiredInstanceState::Running,
                 order: None,
                 primary_alive: true,
                 standby_alive,
@@ -279,11 +282,11 @@ mod tests {
     #[test]
     fn an_instance_that_should_not_run_has_no_failover() {
         let topology = topology(true, true);
-        for desired in [DesiredState::Stopped, DesiredState::Deleted] {
+        for desired in [DesiredInstanceState::Stopped, DesiredInstanceState::Deleted] {
             let facts = FailoverInputs {
                 topology: &topology,
                 desired,
-                order: Some(&InstanceOperation::RebootWithFailover),
+                order: Some(&QueuedInstanceOperation::RebootWithFailover),
                 primary_alive: false,
                 standby_alive: true,
                 only_standby_has_space: true,

@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 
 use quorate_base::Epoch;
 
-use crate::model::DesiredState;
+use crate::model::DesiredInstanceState;
 
 const BEHIND: &str = "The primary's data is older than commits that were acknowledged, and no standby is in sync. \
     Bring its newest disk back, restore to a point in time, or promote a read replica. \
@@ -20,7 +20,7 @@ const BEHIND: &str = "The primary's data is older than commits that were acknowl
 
 /// Identifies the primary whose log a copy of the data continues: an instance, by resource id, at one of its epochs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogLineage {
+pub struct FollowedPrimaryId {
     /// The resource id of the DB instance whose primary wrote the log. For a read replica that is its source, and otherwise its own
     /// instance.
     pub resource_id: String,
@@ -34,7 +34,7 @@ pub struct UpstreamPrimary {
     /// The address on which the primary's engine listens.
     pub address: SocketAddr,
     /// The instance whose primary this upstream is, and its epoch.
-    pub lineage: LogLineage,
+    pub lineage: FollowedPrimaryId,
 }
 
 /// The state of a member's data on disk.
@@ -45,9 +45,9 @@ pub enum ObservedDataState {
     /// The data on disk is complete, but its incarnation number differs from the one that the catalog has for this server.
     Outdated,
     /// The data on disk is complete, and last ran as a primary. Holds the DB instance and the epoch at which it did.
-    Led(LogLineage),
+    Led(FollowedPrimaryId),
     /// The data is complete, and last replicated from this instance's primary at this epoch.
-    Followed(LogLineage),
+    Followed(FollowedPrimaryId),
 }
 
 /// Whether the engine of one server of a DB instance is running, and in which role.
@@ -65,11 +65,11 @@ pub enum ObservedEngineState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStepInputs {
     /// Whether the instance's engines should be running, stopped or deleted.
-    pub desired: DesiredState,
+    pub desired: DesiredInstanceState,
     /// Whether this server should accept writes: it is the primary of a DB instance that is not a read replica.
     pub leads: bool,
     /// The instance's own resource id and current epoch, which identify the log that its primary writes.
-    pub own: LogLineage,
+    pub own: FollowedPrimaryId,
     /// Whether this member is a read replica of another instance.
     pub is_replica: bool,
     /// Whether the instance has ever served. If so, a primary without data on disk has lost its data.
@@ -143,12 +143,12 @@ pub enum MemberStep {
 #[must_use]
 pub fn decide_member(facts: &MemberStepInputs) -> MemberStep {
     match facts.desired {
-        DesiredState::Deleted => return MemberStep::Remove,
-        DesiredState::Stopped if facts.engine != ObservedEngineState::Down => {
+        DesiredInstanceState::Deleted => return MemberStep::Remove,
+        DesiredInstanceState::Stopped if facts.engine != ObservedEngineState::Down => {
             return MemberStep::Stop;
         }
-        DesiredState::Stopped => return MemberStep::Wait("the instance is stopped"),
-        DesiredState::Running => {}
+        DesiredInstanceState::Stopped => return MemberStep::Wait("the instance is stopped"),
+        DesiredInstanceState::Running => {}
     }
     if facts.leads {
         decide_primary_step(facts)

@@ -2,8 +2,8 @@
 
 use super::*;
 
-fn lineage(epoch: u64) -> LogLineage {
-    LogLineage {
+fn lineage(epoch: u64) -> FollowedPrimaryId {
+    FollowedPrimaryId {
         resource_id: String::from("db-X"),
         epoch: Epoch(epoch),
     }
@@ -18,7 +18,7 @@ fn upstream(epoch: u64) -> UpstreamPrimary {
 
 fn primary() -> MemberStepInputs {
     MemberStepInputs {
-        desired: DesiredState::Running,
+        desired: DesiredInstanceState::Running,
         leads: true,
         own: lineage(8),
         is_replica: false,
@@ -223,7 +223,7 @@ fn a_copy_that_led_never_starts_as_follower_without_realigning() {
 #[test]
 fn a_stopped_instance_keeps_its_copy_and_a_deleted_one_does_not() {
     let stopped = MemberStepInputs {
-        desired: DesiredState::Stopped,
+        desired: DesiredInstanceState::Stopped,
         engine: ObservedEngineState::Leads,
         ..primary()
     };
@@ -234,7 +234,7 @@ fn a_stopped_instance_keeps_its_copy_and_a_deleted_one_does_not() {
     };
     assert!(matches!(decide_member(&down), MemberStep::Wait(_)));
     let deleted = MemberStepInputs {
-        desired: DesiredState::Deleted,
+        desired: DesiredInstanceState::Deleted,
         ..primary()
     };
     assert_eq!(decide_member(&deleted), MemberStep::Remove);

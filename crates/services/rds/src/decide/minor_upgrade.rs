@@ -2,7 +2,7 @@
 
 use quorate_base::{UnixMillis, is_within_window};
 
-use crate::model::{DesiredState, HostEngineList, Instance, InstanceStatus};
+use crate::model::{DesiredInstanceState, HostEngineList, Instance, InstanceStatus};
 use crate::offerings::{
     EngineProgram, program_version, series_of, version_key, with_program_version,
 };
@@ -31,7 +31,7 @@ pub fn is_patched_now(instance: &Instance, now: UnixMillis) -> bool {
     let settings = &instance.settings;
     settings.auto_minor_version_upgrade
         && instance.status == InstanceStatus::Available
-        && instance.desired == DesiredState::Running
+        && instance.desired == DesiredInstanceState::Running
         && instance.pending.is_empty()
         && is_within_window(&settings.maintenance_window, now)
 }

@@ -2,13 +2,13 @@
 
 use std::fmt;
 
-use quorate_integrity::LogScanResult;
+use quorate_integrity::RecoverableLogEnd;
 
 /// The evidence about a copy's log before its engine starts.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RecoveryEvidence {
     /// How far recovery would get, by the checksums; none if the files do not tell.
-    pub scan: Option<LogScanResult>,
+    pub scan: Option<RecoverableLogEnd>,
     /// A position that this copy's log is known to have reached.
     pub flushed: Option<u64>,
     /// Whether a standby's relay log ends before a transaction that it had received.
@@ -89,7 +89,7 @@ mod tests {
 
     fn facts(end: u64, has_hole: bool, has_other_copy: bool) -> RecoveryEvidence {
         RecoveryEvidence {
-            scan: Some(LogScanResult { end, has_hole }),
+            scan: Some(RecoverableLogEnd { end, has_hole }),
             flushed: Some(100),
             has_other_copy,
             ..RecoveryEvidence::default()

@@ -57,7 +57,7 @@ pub enum RecopyState {
 
 /// The agent's observations of a follower's stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReplicationStreamInputs {
+pub struct RecopyInputs {
     /// Whether the follower receives its upstream's log.
     pub streams: bool,
     /// Whether the catalog names a primary for this standby or replica to replicate from.
@@ -70,7 +70,7 @@ pub struct ReplicationStreamInputs {
 
 /// Whether a standby or replica keeps its data, or replaces it with a fresh base backup because it gets no replication stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReplicationStreamStep {
+pub enum RecopyStep {
     /// No action is needed.
     Keep,
     /// Start a fresh base backup beside the follower's existing data.
@@ -83,16 +83,14 @@ pub enum ReplicationStreamStep {
 
 /// Decides whether to start, discard or switch to a follower's fresh copy.
 #[must_use]
-pub fn decide_stream(facts: ReplicationStreamInputs) -> ReplicationStreamStep {
+pub fn decide_stream(facts: RecopyInputs) -> RecopyStep {
     let does = facts.streams || !facts.has_upstream;
     match facts.fresh {
-        RecopyState::None if !does && facts.silent_for >= STREAM_TIMEOUT => {
-            ReplicationStreamStep::Copy
-        }
-        RecopyState::None => ReplicationStreamStep::Keep,
-        _ if does => ReplicationStreamStep::Discard,
-        RecopyState::Growing => ReplicationStreamStep::Keep,
-        RecopyState::Whole => ReplicationStreamStep::Take,
+        RecopyState::None if !does && facts.silent_for >= STREAM_TIMEOUT => RecopyStep::Copy,
+        RecopyState::None => RecopyStep::Keep,
+        _ if does => RecopyStep::Discard,
+        RecopyState::Growing => RecopyStep::Keep,
+        RecopyState::Whole => RecopyStep::Take,
     }
 }
 
@@ -100,7 +98,7 @@ pub fn decide_stream(facts: ReplicationStreamInputs) -> ReplicationStreamStep {
 mod tests {
     use super::*;
 
-    const SILENT: ReplicationStreamInputs = ReplicationStreamInputs {
+    const SILENT: RecopyInputs = RecopyInputs {
         streams: false,
         has_upstream: true,
         silent_for: STREAM_TIMEOUT,
@@ -131,28 +129,25 @@ mod tests {
 
     #[test]
     fn a_silent_follower_is_copied_afresh_and_then_replaced() {
-        assert_eq!(decide_stream(SILENT), ReplicationStreamStep::Copy);
+        assert_eq!(decide_stream(SILENT), RecopyStep::Copy);
         for (fresh, step) in [
-            (RecopyState::Growing, ReplicationStreamStep::Keep),
-            (RecopyState::Whole, ReplicationStreamStep::Take),
+            (RecopyState::Growing, RecopyStep::Keep),
+            (RecopyState::Whole, RecopyStep::Take),
         ] {
-            assert_eq!(
-                decide_stream(ReplicationStreamInputs { fresh, ..SILENT }),
-                step
-            );
+            assert_eq!(decide_stream(RecopyInputs { fresh, ..SILENT }), step);
         }
-        let briefly = ReplicationStreamInputs {
+        let briefly = RecopyInputs {
             silent_for: Duration::from_secs(11),
             ..SILENT
         };
-        assert_eq!(decide_stream(briefly), ReplicationStreamStep::Keep);
+        assert_eq!(decide_stream(briefly), RecopyStep::Keep);
     }
 
     #[test]
     fn a_copy_is_replaced_by_nothing_but_a_whole_one_and_never_while_it_does() {
         for fresh in [RecopyState::None, RecopyState::Growing, RecopyState::Whole] {
             for (streams, has_upstream) in [(true, true), (false, false), (true, false)] {
-                let facts = ReplicationStreamInputs {
+                let facts = RecopyInputs {
                     streams,
                     has_upstream,
                     fresh,
@@ -160,10 +155,7 @@ mod tests {
                 };
                 let step = decide_stream(facts);
                 assert!(
-                    matches!(
-                        step,
-                        ReplicationStreamStep::Keep | ReplicationStreamStep::Discard
-                    ),
+                    matches!(step, RecopyStep::Keep | RecopyStep::Discard),
                     "{facts:?}"
                 );
             }

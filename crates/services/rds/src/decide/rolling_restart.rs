@@ -6,12 +6,12 @@
 
 use quorate_base::NodeId;
 
-use crate::model::{Instance, InstanceOperation, InstanceStatus, InstanceTopology};
+use crate::model::{Instance, InstanceStatus, InstanceTopology, QueuedInstanceOperation};
 use crate::offerings::find_class;
 
 /// Chooses the operation that starts a change of class or minor version, once the pending changes are due.
 #[must_use]
-pub fn decide_renewal(instance: &Instance) -> InstanceOperation {
+pub fn decide_renewal(instance: &Instance) -> QueuedInstanceOperation {
     let settings = &instance.settings;
     let pending = &instance.pending;
     let memory = |class: &str| find_class(class).map(|class| class.memory_bytes);
@@ -23,9 +23,9 @@ pub fn decide_renewal(instance: &Instance) -> InstanceOperation {
             .is_some_and(|class| memory(class) < memory(&settings.class));
     let has_standby = instance.topology.in_sync && pending.multi_az.unwrap_or(settings.multi_az);
     if has_standby && instance.status == InstanceStatus::Available && !shrinks {
-        InstanceOperation::RenewStandby
+        QueuedInstanceOperation::RenewStandby
     } else {
-        InstanceOperation::Reboot
+        QueuedInstanceOperation::Reboot
     }
 }
 
@@ -45,7 +45,7 @@ pub enum RollingRestartStep {
 #[must_use]
 pub fn decide_standby_renewal(
     topology: &InstanceTopology,
-    order: Option<&InstanceOperation>,
+    order: Option<&QueuedInstanceOperation>,
     node: &NodeId,
     is_outdated: bool,
 ) -> RollingRestartStep {
@@ -53,7 +53,7 @@ pub fn decide_standby_renewal(
         .standby()
         .is_some_and(|(standby, _)| standby == node);
     match (
-        order == Some(&InstanceOperation::RenewStandby),
+        order == Some(&QueuedInstanceOperation::RenewStandby),
         is_first,
         is_outdated,
     ) {
@@ -85,12 +85,24 @@ mod tests {
             topology.place(node, UnixMillis(0));
         }
         for (in_sync, order, node, is_outdated, step) in [
-            (true, InstanceOperation::RenewStandby, &b, true, Keep),
-            (false, InstanceOperation::RenewStandby, &b, true, Restart),
-            (false, InstanceOperation::RenewStandby, &c, true, Keep),
-            (false, InstanceOperation::RenewStandby, &b, false, HandOver),
-            (true, InstanceOperation::HandOver, &c, true, Restart),
-            (false, InstanceOperation::HandOver, &b, false, Keep),
+            (true, QueuedInstanceOperation::RenewStandby, &b, true, Keep),
+            (
+                false,
+                QueuedInstanceOperation::RenewStandby,
+                &b,
+                true,
+                Restart,
+            ),
+            (false, QueuedInstanceOperation::RenewStandby, &c, true, Keep),
+            (
+                false,
+                QueuedInstanceOperation::RenewStandby,
+                &b,
+                false,
+                HandOver,
+            ),
+            (true, QueuedInstanceOperation::HandOver, &c, true, Restart),
+            (false, QueuedInstanceOperation::HandOver, &b, false, Keep),
         ] {
             topology.in_sync = in_sync;
             assert_eq!(

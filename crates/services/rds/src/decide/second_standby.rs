@@ -3,7 +3,7 @@
 //! Invariant: the synchronous and asynchronous standbys swap roles only while the primary serves. The newly synchronous one is
 //! not in sync until the primary has waited for it.
 
-use crate::model::{InstanceTopology, MemberState};
+use crate::model::{CopyLifecycleState, InstanceTopology};
 
 /// The inputs for deciding about the second standby.
 #[derive(Debug, Clone, Copy)]
@@ -49,7 +49,7 @@ pub fn decide_second_standby(facts: &SecondStandbyInputs<'_>) -> SecondStandbySt
         };
     };
     let member = topology.members.get(second);
-    let runs = member.is_some_and(|m| m.state == MemberState::Running) && facts.second_alive;
+    let runs = member.is_some_and(|m| m.state == CopyLifecycleState::Running) && facts.second_alive;
     let is_lost = first.is_none() || !facts.first_alive;
     if runs && (facts.is_next || (is_lost && !topology.in_sync)) {
         SecondStandbyStep::Exchange
@@ -82,7 +82,7 @@ mod tests {
         };
         for letter in ['a', 'b', 'c'] {
             topology.place(&node(letter), UnixMillis(0));
-            topology.set_state(&node(letter), MemberState::Running, UnixMillis(0));
+            topology.set_state(&node(letter), CopyLifecycleState::Running, UnixMillis(0));
         }
         topology
     }
@@ -121,7 +121,7 @@ mod tests {
             SecondStandbyStep::Keep
         );
         assert_eq!(lost(&topology), SecondStandbyStep::Exchange);
-        topology.set_state(&node('c'), MemberState::Building, UnixMillis(0));
+        topology.set_state(&node('c'), CopyLifecycleState::Building, UnixMillis(0));
         assert_eq!(
             lost(&topology),
             SecondStandbyStep::Keep,

@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 
 use quorate_base::UnixMillis;
 
-use crate::model::{DesiredState, Instance, InstanceStatus, StorageState, StorageUsageReport};
+use crate::model::{
+    DesiredInstanceState, Instance, InstanceStatus, StorageLimitState, StorageUsageReport,
+};
 
 /// The minimum step of storage autoscaling, in gibibytes.
 const GROWTH_GIB_MIN: u32 = 10;
@@ -83,17 +85,17 @@ pub fn growth_min(gib: u32) -> u32 {
 
 /// The timing rules of storage autoscaling.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StorageAutoscalingRules {
+pub struct StorageAutoscalingTiming {
     /// How long storage must be low before it grows.
     pub after_ms: u64,
     /// The cooldown between a storage increase, automatic or requested, and the next automatic one.
     pub apart_ms: u64,
 }
 
-impl Default for StorageAutoscalingRules {
+impl Default for StorageAutoscalingTiming {
     /// Storage grows after five minutes of low space, and at most every six hours.
-    fn default() -> StorageAutoscalingRules {
-        StorageAutoscalingRules {
+    fn default() -> StorageAutoscalingTiming {
+        StorageAutoscalingTiming {
             after_ms: 300_000,
             apart_ms: 21_600_000,
         }
@@ -125,13 +127,13 @@ pub fn decide_storage(
     instance: &Instance,
     data: StorageUsageReport,
     gib_bytes: u64,
-    rules: StorageAutoscalingRules,
+    rules: StorageAutoscalingTiming,
     now: UnixMillis,
 ) -> Option<StorageStep> {
     let is_up = matches!(
         instance.status,
         InstanceStatus::Available | InstanceStatus::StorageFull
-    ) && instance.desired == DesiredState::Running
+    ) && instance.desired == DesiredInstanceState::Running
         && instance.topology.is_serving();
     let data_bytes = data.bytes.filter(|_| is_up)?;
     let storage = &instance.storage;
@@ -177,8 +179,8 @@ fn decide_growth(
     allocation: StorageAllocation,
     most: u32,
     data: StorageUsageReport,
-    storage: &StorageState,
-    rules: StorageAutoscalingRules,
+    storage: &StorageLimitState,
+    rules: StorageAutoscalingTiming,
     now: UnixMillis,
 ) -> StorageStep {
     if storage

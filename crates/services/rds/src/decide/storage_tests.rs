@@ -20,17 +20,17 @@ fn allocation(gib: u32) -> StorageAllocation {
 }
 
 /// A test DB instance with 20 GiB allocated and this storage state. Storage autoscaling may grow it to `most` GiB.
-fn instance(most: Option<u32>, storage: StorageState) -> Instance {
+fn instance(most: Option<u32>, storage: StorageLimitState) -> Instance {
     let mut instance = available_instance();
     instance.settings.max_allocated_storage_gib = most;
     instance.storage = storage;
     instance
 }
 
-fn low_for(ms: u64) -> StorageState {
-    StorageState {
+fn low_for(ms: u64) -> StorageLimitState {
+    StorageLimitState {
         low_since: Some(ago(ms)),
-        ..StorageState::of_new()
+        ..StorageLimitState::of_new()
     }
 }
 
@@ -42,7 +42,13 @@ fn decide(instance: &Instance, bytes: u64, grown_bytes: u64) -> Option<StorageSt
         grown_bytes,
         ..StorageUsageReport::default()
     };
-    decide_storage(instance, data, GIB, StorageAutoscalingRules::default(), NOW)
+    decide_storage(
+        instance,
+        data,
+        GIB,
+        StorageAutoscalingTiming::default(),
+        NOW,
+    )
 }
 
 #[test]
@@ -63,7 +69,7 @@ fn storage_is_used_up_where_aws_stops() {
 
 #[test]
 fn a_limit_begins_above_what_an_instance_holds() {
-    let old = instance(Some(30), StorageState::default());
+    let old = instance(Some(30), StorageLimitState::default());
     assert_eq!(decide(&old, 5 * GIB, 0), Some(StorageStep::Limit(20)));
     assert_eq!(decide(&old, 20 * GIB, 0), Some(StorageStep::Limit(23)));
     assert_eq!(decide(&old, 35 * GIB, 0), Some(StorageStep::Limit(40)));
@@ -86,7 +92,7 @@ fn a_limit_begins_above_what_an_instance_holds() {
 
 #[test]
 fn little_free_is_reported_once_and_comes_to_an_end() {
-    let fresh = instance(None, StorageState::of_new());
+    let fresh = instance(None, StorageLimitState::of_new());
     assert_eq!(decide(&fresh, 17 * GIB, 0), None);
     assert_eq!(decide(&fresh, 18 * GIB, 0), Some(StorageStep::Low));
     let low = instance(None, low_for(HOUR_MS));
@@ -115,7 +121,7 @@ fn storage_grows_after_five_minutes_by_the_greatest_of_three() {
 #[test]
 fn storage_rests_for_six_hours_after_a_change() {
     for (hours, grows) in [(5, false), (6, true)] {
-        let state = StorageState {
+        let state = StorageLimitState {
             grown_at: Some(ago(hours * HOUR_MS)),
             ..low_for(HOUR_MS)
         };
@@ -166,9 +172,9 @@ fn the_last_hour_reports_how_much_came() {
 
 #[test]
 fn logs_that_an_earlier_version_kept_do_not_stop_the_writes() {
-    let state = StorageState {
+    let state = StorageLimitState {
         counts_logs: false,
-        ..StorageState::of_new()
+        ..StorageLimitState::of_new()
     };
     let old = instance(None, state);
     for (table_gib, log_gib, size) in [(10, 1, 20), (10, 15, 29), (20, 1, 20)] {
@@ -177,7 +183,7 @@ fn logs_that_an_earlier_version_kept_do_not_stop_the_writes() {
             log_bytes: Some(log_gib * GIB),
             ..StorageUsageReport::default()
         };
-        let step = decide_storage(&old, data, GIB, StorageAutoscalingRules::default(), NOW);
+        let step = decide_storage(&old, data, GIB, StorageAutoscalingTiming::default(), NOW);
         assert_eq!(step, Some(StorageStep::CountLogs(size)));
     }
 }

@@ -1,8 +1,8 @@
 //! Decides when a server's temporary files exceed their quota.
 
-use quorate_engines::TemporaryFiles;
+use quorate_engines::TemporaryFileUsage;
 
-use crate::decide::disk_reserve::DiskUsage;
+use crate::decide::disk_reserve::FileSystemSpace;
 use crate::decide::storage::StorageAllocation;
 
 /// The space for a server's temporary files.
@@ -25,7 +25,7 @@ impl TempFileSpace {
 
     /// Caps this space for temporary files at what the disk has available.
     #[must_use]
-    pub fn on(self, disk: DiskUsage, files: TemporaryFiles) -> TempFileSpace {
+    pub fn on(self, disk: FileSystemSpace, files: TemporaryFileUsage) -> TempFileSpace {
         let most = disk.temporary_bytes_max(files.session_bytes);
         let shared = disk.temporary_bytes_max(files.session_bytes + files.shared_bytes);
         TempFileSpace {
@@ -36,7 +36,7 @@ impl TempFileSpace {
 
     /// The most bytes that the temporary files of all sessions may take.
     #[must_use]
-    pub fn session_bytes_max(self, files: TemporaryFiles) -> u64 {
+    pub fn session_bytes_max(self, files: TemporaryFileUsage) -> u64 {
         self.free_bytes
             .saturating_sub(files.shared_bytes)
             .max(self.least_bytes)
@@ -45,7 +45,7 @@ impl TempFileSpace {
     /// Whether sessions must be terminated for exceeding the space for temporary files. Only growth counts, so that files which
     /// no termination frees do not end every session.
     #[must_use]
-    pub fn is_exceeded(self, before: TemporaryFiles, now: TemporaryFiles) -> bool {
+    pub fn is_exceeded(self, before: TemporaryFileUsage, now: TemporaryFileUsage) -> bool {
         let shared_max = self.free_bytes.max(self.least_bytes);
         now.session_bytes > before.session_bytes.max(self.session_bytes_max(now))
             || now.shared_bytes > before.shared_bytes.max(shared_max)
@@ -62,7 +62,7 @@ mod tests {
             gib: 100,
             gib_bytes: 1,
         };
-        let files = |(session_bytes, shared_bytes)| TemporaryFiles {
+        let files = |(session_bytes, shared_bytes)| TemporaryFileUsage {
             session_bytes,
             shared_bytes,
         };

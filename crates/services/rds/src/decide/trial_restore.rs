@@ -5,7 +5,7 @@
 use quorate_backup::UnrestorableReason;
 use quorate_base::{Epoch, UnixMillis};
 
-use crate::model::{InstanceRestore, TrialChecksumOutcome, TrialChecksumRequest};
+use crate::model::{InstanceRestoreSource, ReferenceChecksumOutcome, ReferenceChecksumRequest};
 
 /// The time limit for computing checksums on the primary: its snapshot keeps old rows from being removed.
 const READ_MAX_MS: u64 = 120_000;
@@ -17,23 +17,23 @@ const WAIT_MAX_MS: u64 = 600_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialRestoreStep {
     /// Ask the primary for new checksums of its data, to compare the trial restore with. This replaces any earlier request.
-    Order(TrialChecksumRequest),
+    Order(ReferenceChecksumRequest),
     /// Start the trial restore, from this snapshot and log.
-    Begin(InstanceRestore),
+    Begin(InstanceRestoreSource),
 }
 
 /// Decides the next step towards a trial restore, which is due every `every_ms`. `choose` plans a restore to a point in time, or to
 /// the latest one.
 #[must_use]
 pub fn decide_trial(
-    order: Option<&TrialChecksumRequest>,
+    order: Option<&ReferenceChecksumRequest>,
     epoch: Epoch,
-    choose: impl Fn(Option<UnixMillis>) -> Result<InstanceRestore, UnrestorableReason>,
+    choose: impl Fn(Option<UnixMillis>) -> Result<InstanceRestoreSource, UnrestorableReason>,
     every_ms: u64,
     now: UnixMillis,
 ) -> Option<TrialRestoreStep> {
     let latest = choose(None).ok()?;
-    let anew = TrialRestoreStep::Order(TrialChecksumRequest {
+    let anew = TrialRestoreStep::Order(ReferenceChecksumRequest {
         asked_at: now,
         within_ms: READ_MAX_MS.min(every_ms / 4),
         outcome: None,
@@ -44,17 +44,17 @@ pub fn decide_trial(
     let is_late = now.millis_since(order.asked_at) > WAIT_MAX_MS;
     let give_up = |why: &str| {
         is_late.then(|| {
-            TrialRestoreStep::Order(TrialChecksumRequest {
-                outcome: Some(TrialChecksumOutcome::Failed(why.to_owned())),
+            TrialRestoreStep::Order(ReferenceChecksumRequest {
+                outcome: Some(ReferenceChecksumOutcome::Failed(why.to_owned())),
                 ..order.clone()
             })
         })
     };
     match &order.outcome {
         None => give_up("the primary took none"),
-        Some(TrialChecksumOutcome::Failed(_)) => Some(TrialRestoreStep::Begin(latest)),
-        Some(TrialChecksumOutcome::Taken(taken)) if taken.epoch != epoch => Some(anew),
-        Some(TrialChecksumOutcome::Taken(taken)) => match choose(Some(taken.ended)) {
+        Some(ReferenceChecksumOutcome::Failed(_)) => Some(TrialRestoreStep::Begin(latest)),
+        Some(ReferenceChecksumOutcome::Taken(taken)) if taken.epoch != epoch => Some(anew),
+        Some(ReferenceChecksumOutcome::Taken(taken)) => match choose(Some(taken.ended)) {
             Ok(restore) if restore.object.complete_at < Some(taken.began) => {
                 Some(TrialRestoreStep::Begin(restore))
             }
@@ -74,11 +74,11 @@ mod tests {
     use crate::model::{LogToReplay, ReferenceChecksums, SnapshotObject};
 
     /// Plans a restore from a fake backup, which has a snapshot at time 100 and archived log up to time 200.
-    fn choose(to: Option<UnixMillis>) -> Result<InstanceRestore, UnrestorableReason> {
+    fn choose(to: Option<UnixMillis>) -> Result<InstanceRestoreSource, UnrestorableReason> {
         if to > Some(UnixMillis(200)) {
             return Err(UnrestorableReason::TooLate(UnixMillis(200)));
         }
-        Ok(InstanceRestore {
+        Ok(InstanceRestoreSource {
             snapshot: String::new(),
             object: SnapshotObject {
                 name: String::new(),
@@ -95,8 +95,8 @@ mod tests {
         })
     }
 
-    fn taken(epoch: u64, began: u64, ended: u64) -> Option<TrialChecksumOutcome> {
-        Some(TrialChecksumOutcome::Taken(ReferenceChecksums {
+    fn taken(epoch: u64, began: u64, ended: u64) -> Option<ReferenceChecksumOutcome> {
+        Some(ReferenceChecksumOutcome::Taken(ReferenceChecksums {
             object: String::new(),
             epoch: Epoch(epoch),
             began: UnixMillis(began),
@@ -117,12 +117,12 @@ mod tests {
             (taken(2, 90, 150), 300, "order"),
             (taken(1, 110, 150), 300, "order"),
             (
-                Some(TrialChecksumOutcome::Failed(String::new())),
+                Some(ReferenceChecksumOutcome::Failed(String::new())),
                 300,
                 "restore to None",
             ),
         ] {
-            let order = TrialChecksumRequest {
+            let order = ReferenceChecksumRequest {
                 asked_at: UnixMillis(0),
                 within_ms: 1,
                 outcome,

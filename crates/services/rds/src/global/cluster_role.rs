@@ -5,11 +5,11 @@ use quorate_control::{CatalogError, StoredRecord, Txn, View};
 
 use super::{GlobalCluster, GlobalPrimaryChange};
 use crate::clusters::model::{
-    Cluster, ClusterStatus, CrossRegionClusterSource, ReplicationSource, WriterDemotion,
+    Cluster, ClusterStatus, CrossRegionClusterSource, ReplicaClusterSource, WriterDemotion,
 };
 use crate::clusters::transitions::{self, without_seed};
-use crate::events::{ResourceOwner, cluster_event};
-use crate::model::{CrossRegionFollower, EventCategory, SourceRegionContact};
+use crate::events::{RegionAccount, cluster_event};
+use crate::model::{EventCategory, RemoteFollowerRegistration, SourceRegionContact};
 
 /// This region's cluster in the global cluster with this resource id.
 pub fn member_of(view: &View, global: &str) -> Result<Option<StoredRecord<Cluster>>, CatalogError> {
@@ -83,7 +83,7 @@ pub(super) fn decide_role(global: &GlobalCluster, here: &RegionName, cluster: &C
     } else if cluster.followed().is_none() {
         // Use the global cluster's names as placeholders. The source cluster's own are filled in at the first poll of the primary's
         // region.
-        next.replicates = Some(ReplicationSource {
+        next.replicates = Some(ReplicaClusterSource {
             id: global.name.clone(),
             resource_id: own.global.clone(),
             promoted: false,
@@ -127,7 +127,7 @@ pub(super) fn align(
     }
     // Remove the records of regions that no longer replicate from this cluster. A region that is lost, or has another source, does
     // not deregister itself.
-    for stale in view.select(|it: &CrossRegionFollower| {
+    for stale in view.select(|it: &RemoteFollowerRegistration| {
         it.source == *id && (global.home != *here || !global.members.contains_key(&it.region))
     })? {
         txn = without_seed(
@@ -147,7 +147,7 @@ pub(super) fn align(
 /// Replaces this region's copy of a global cluster's record. The local member cluster is updated in the same transaction.
 pub fn write(
     view: &View,
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
     stored: &StoredRecord<GlobalCluster>,
     next: &GlobalCluster,
 ) -> Result<Txn, CatalogError> {

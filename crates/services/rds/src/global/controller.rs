@@ -4,29 +4,29 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{
-    CatalogError, Controller, NodeRoster, PlannedChange, StoredRecord, Txn, View, key_of,
+    CatalogError, Controller, NodeRoster, PlannedCatalogChange, StoredRecord, Txn, View, key_of,
 };
 
 use super::cluster_role::align;
 use super::{GlobalCluster, GlobalPrimaryChange, begin_rebuild, member_of, write};
 use crate::clusters::model::{Cluster, ClusterStatus};
-use crate::events::ResourceOwner;
+use crate::events::RegionAccount;
 
 /// The pause between two attempts to seed a global cluster's secondary with a snapshot of the primary.
 const RETRY_MS: u64 = 60_000;
 
 /// The controller that plans changes to this region's clusters that are members of global clusters.
-pub struct GlobalController {
-    owner: ResourceOwner,
+pub struct GlobalClusterController {
+    owner: RegionAccount,
     has_members: bool,
 }
 
-impl Controller for GlobalController {
+impl Controller for GlobalClusterController {
     fn plans(
         &mut self,
         view: &View,
         _roster: NodeRoster,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let mut plans = Vec::new();
         self.has_members = false;
         for global in view.list::<GlobalCluster>()? {
@@ -36,7 +36,7 @@ impl Controller for GlobalController {
             self.has_members = true;
             let txn = self.decide(view, &global, &cluster, UnixMillis::now())?;
             if !txn.is_empty() {
-                plans.push(PlannedChange {
+                plans.push(PlannedCatalogChange {
                     txn: txn.require(&global),
                     what: format!(
                         "global cluster {}: {} is reconciled",
@@ -57,10 +57,10 @@ impl Controller for GlobalController {
     }
 }
 
-impl GlobalController {
+impl GlobalClusterController {
     /// Creates this region's controller of global clusters.
-    pub fn new(owner: ResourceOwner) -> GlobalController {
-        GlobalController {
+    pub fn new(owner: RegionAccount) -> GlobalClusterController {
+        GlobalClusterController {
             owner,
             has_members: false,
         }

@@ -15,7 +15,7 @@ mod record_sync;
 mod tests;
 
 pub use cluster_role::{leave, member_of, write};
-pub use controller::GlobalController;
+pub use controller::GlobalClusterController;
 pub use rebuild::{begin_rebuild, rebuilt, replace_volume};
 pub use record::{GlobalCluster, GlobalClusterMember, GlobalPrimaryChange};
-pub use record_sync::GlobalClusterSync;
+pub use record_sync::GlobalRecordSynchronizer;

@@ -5,18 +5,18 @@ use quorate_control::{CatalogError, StoredRecord, Txn, View};
 
 use super::GlobalCluster;
 use crate::clusters::model::{
-    Cluster, ClusterRestore, ClusterSnapshot, ClusterStatus, ClusterUpgrades,
-    CrossRegionClusterSource, GlobalMembership, MemberNameRecord, RestoreSource, SecondaryRebuild,
-    VolumeRecord,
+    Cluster, ClusterRestore, ClusterRestoreSource, ClusterSnapshot, ClusterStatus,
+    ClusterUpgradeHistory, CrossRegionClusterSource, GlobalMembership, MemberIdentifierIndex,
+    SecondaryRebuild, VolumeRecord,
 };
 use crate::clusters::transitions;
-use crate::events::{ResourceOwner, cluster_event};
+use crate::events::{RegionAccount, cluster_event};
 use crate::model::{EventCategory, SnapshotStatus, SourceRegionContact, resource_id};
 use crate::proxies::Proxy;
 
 /// Starts rebuilding a secondary on a new volume. `keeps_data` asks for a snapshot of the old volume.
 pub fn begin_rebuild(
-    owner: &ResourceOwner,
+    owner: &RegionAccount,
     global: &GlobalCluster,
     stored: &StoredRecord<Cluster>,
     why: &str,
@@ -63,7 +63,7 @@ pub fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
     let rebuild = own.rebuild.take()?;
     // The page size and the protection group size are zero until they are filled in from the snapshot.
     let restore = ClusterRestore {
-        from: RestoreSource::Snapshot {
+        from: ClusterRestoreSource::Snapshot {
             id: CrossRegionClusterSource::seed(&rebuild.resource_id),
             image: None,
         },
@@ -96,7 +96,7 @@ pub fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
         clone_group: None,
         credentials_applied: None,
         unrepeatable_at: None,
-        upgrades: ClusterUpgrades::default(),
+        upgrades: ClusterUpgradeHistory::default(),
         ..old.clone()
     };
     for member in cluster.members.values_mut() {
@@ -155,7 +155,7 @@ pub fn replace_volume(
     for name in next.members.keys() {
         txn = txn.put(
             name,
-            &MemberNameRecord {
+            &MemberIdentifierIndex {
                 cluster: next.resource_id.clone(),
             },
         );

@@ -8,7 +8,7 @@ use quorate_control::{CatalogError, Record, StoredRecord, View};
 use quorate_engines::CutoverLogPosition;
 use serde::{Deserialize, Serialize};
 
-use crate::clusters::model::WriteLineage;
+use crate::clusters::model::WriteHistoryId;
 use crate::model::Tag;
 
 /// An Aurora global cluster. Id in the catalog: `GlobalClusterResourceId`.
@@ -25,7 +25,7 @@ pub struct GlobalCluster {
     pub tags: Vec<Tag>,
     /// The region of the primary cluster, which owns this record.
     pub home: RegionName,
-    pub history: WriteLineage,
+    pub history: WriteHistoryId,
     /// Counts the changes of the primary's region (`home`). So a former primary region that is restored from a backup cannot
     /// overrule a later one.
     pub term: u64,
@@ -118,7 +118,7 @@ impl GlobalCluster {
     }
 
     /// The rank that resolves conflicts between two regions' copies of the record: the higher one wins.
-    pub(crate) fn rank(&self) -> (&WriteLineage, u64, u64) {
+    pub(crate) fn rank(&self) -> (&WriteHistoryId, u64, u64) {
         (&self.history, self.term, self.version)
     }
 
@@ -155,7 +155,7 @@ impl GlobalCluster {
     /// Fails over to `to`, which begins a new history of writes. This is the only change that needs no consent of the current
     /// primary's region.
     pub fn fail_over(&mut self, to: &RegionName, now: UnixMillis) {
-        self.history = WriteLineage {
+        self.history = WriteHistoryId {
             since: now.max(UnixMillis(self.history.since.0 + 1)),
             region: to.clone(),
         };

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_base::RegionName;
-use quorate_control::{Catalog, CatalogError, RegionLinks, Txn, retry};
+use quorate_control::{Catalog, CatalogError, CrossRegionCaller, Txn, retry};
 use quorate_neighbours::{NeighbourRegion, offer};
 use quorate_region::transport::RpcRouter;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{GlobalCluster, write};
-use crate::events::ResourceOwner;
+use crate::events::RegionAccount;
 
 /// The gossip RPC. It sends global clusters' records by id, and returns those that the other region has newer.
 const EXCHANGE: &str = "rds.global-exchange";
@@ -29,16 +29,16 @@ type GlobalClusterRecords = BTreeMap<String, GlobalCluster>;
 
 /// This region's copies of global clusters' records, and its links to other regions.
 #[derive(Clone)]
-pub struct GlobalClusterSync {
+pub struct GlobalRecordSynchronizer {
     /// This region's catalog.
     pub catalog: Catalog,
     /// The connections to other regions.
-    pub links: Arc<RegionLinks>,
+    pub links: Arc<CrossRegionCaller>,
     /// This region and its account.
-    pub owner: ResourceOwner,
+    pub owner: RegionAccount,
 }
 
-impl GlobalClusterSync {
+impl GlobalRecordSynchronizer {
     /// Registers the RPC handlers with which other regions exchange and change records.
     pub fn route(&self, router: &mut RpcRouter) {
         let own = self.clone();

@@ -11,7 +11,7 @@ use super::cluster_role::decide_role;
 use super::controller::decide_cancellation;
 use super::*;
 use crate::clusters::fixture;
-use crate::clusters::model::{Cluster, GlobalMembership, WriteLineage, WriterDemotion};
+use crate::clusters::model::{Cluster, GlobalMembership, WriteHistoryId, WriterDemotion};
 use crate::clusters::transitions::endpoints;
 
 const DEADLINE: UnixMillis = UnixMillis(1_000);
@@ -27,7 +27,7 @@ struct SimulatedRegion {
 fn sites() -> [SimulatedRegion; 3] {
     let names: [RegionName; 3] =
         ["us-east-1", "eu-west-1", "ap-northeast-2"].map(|name| name.parse().unwrap());
-    let history = WriteLineage {
+    let history = WriteHistoryId {
         since: UnixMillis(0),
         region: names[0].clone(),
     };
@@ -93,7 +93,7 @@ impl SimulatedRegion {
         self.adopt(&next);
     }
 
-    fn history(&self) -> &WriteLineage {
+    fn history(&self) -> &WriteHistoryId {
         &self.cluster.global.as_ref().unwrap().history
     }
 

@@ -36,25 +36,25 @@ pub struct LogFilePortion {
     /// The log file's name in the API. It is only matched against the names of existing files.
     pub file: String,
     /// The position in the log file at which to begin reading.
-    pub at: LogReadStart,
+    pub at: LogFileReadStart,
     /// The most lines of the log file to return.
     pub lines_max: Option<u32>,
 }
 
 /// The position at which a read of a DB instance's log file begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LogReadStart {
+pub enum LogFileReadStart {
     /// Begin near the end of the log file, so that its last lines are returned.
     Latest,
     /// Begin at the first line of the log file.
     Beginning,
     /// The position at which an earlier read ended.
-    After(LogReadMarker),
+    After(LogFileReadMarker),
 }
 
 /// The position at which a read of a log file ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogReadMarker {
+pub struct LogFileReadMarker {
     /// An id that distinguishes this log from other nodes' logs, and from earlier ones on this node.
     pub log: u32,
     /// The offset in that log.
@@ -71,7 +71,7 @@ pub enum LogFileResponse {
         /// The text of the requested portion of the log file.
         text: String,
         /// The position at which this portion of the log file ends.
-        end: LogReadMarker,
+        end: LogFileReadMarker,
         /// Whether the log file has more text after this portion.
         more: bool,
     },

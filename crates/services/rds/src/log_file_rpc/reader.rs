@@ -4,9 +4,9 @@ use sha2::{Digest, Sha256};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_engines::EngineError;
-use quorate_engines::logs::{EngineLogKind, ListedLogRange, LogFolder, OpenLogFile};
+use quorate_engines::logs::{EngineLogKind, LogFolder, OpenLogFile, RdsLogFileRange};
 
-use super::{LogFile, LogFilePortion, LogFileResponse, LogReadMarker, LogReadStart};
+use super::{LogFile, LogFilePortion, LogFileReadMarker, LogFileReadStart, LogFileResponse};
 
 /// The number of lines returned if a request gives neither a count nor a marker, as in RDS.
 const LATEST_LINES: usize = 10_000;
@@ -45,7 +45,7 @@ pub fn read_logs(
 }
 
 /// The log file's name in the RDS API.
-fn name_of(log: EngineLogKind, part: &ListedLogRange) -> String {
+fn name_of(log: EngineLogKind, part: &RdsLogFileRange) -> String {
     let name = match log {
         EngineLogKind::Postgres => "error/postgresql.log",
         EngineLogKind::Mariadb => "error/mysql-error.log",
@@ -67,7 +67,7 @@ fn name_of(log: EngineLogKind, part: &ListedLogRange) -> String {
 
 fn read(
     log: &OpenLogFile,
-    part: &ListedLogRange,
+    part: &RdsLogFileRange,
     node: &NodeId,
     piece: &LogFilePortion,
 ) -> Result<LogFileResponse, EngineError> {
@@ -76,14 +76,16 @@ fn read(
         .lines_max
         .and_then(|lines| usize::try_from(lines).ok());
     let portion = match piece.at {
-        LogReadStart::Latest => log.read_last(part, lines_max.unwrap_or(LATEST_LINES))?,
-        LogReadStart::After(mark) if mark.log == own => log.read(part, mark.at, lines_max)?,
+        LogFileReadStart::Latest => log.read_last(part, lines_max.unwrap_or(LATEST_LINES))?,
+        LogFileReadStart::After(mark) if mark.log == own => log.read(part, mark.at, lines_max)?,
         // A marker from another log is meaningless here, so after a failover a client reads the new primary's log from the start.
-        LogReadStart::Beginning | LogReadStart::After(_) => log.read(part, part.from, lines_max)?,
+        LogFileReadStart::Beginning | LogFileReadStart::After(_) => {
+            log.read(part, part.from, lines_max)?
+        }
     };
     Ok(LogFileResponse::Piece {
         text: portion.text,
-        end: LogReadMarker {
+        end: LogFileReadMarker {
             log: own,
             at: portion.end,
         },

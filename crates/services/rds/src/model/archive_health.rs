@@ -20,12 +20,12 @@ impl ArchiveHealthReport {
 /// Records that an event warned the owner of an instance or cluster that a node cannot use the archive. Id in the catalog: the
 /// resource id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ArchiveOutageNotice {
+pub(crate) struct ArchiveOutageNoticeRecord {
     /// The node that the warning named as unable to use the archive.
     pub(crate) node: NodeId,
 }
 
-impl Record for ArchiveOutageNotice {
+impl Record for ArchiveOutageNoticeRecord {
     const TABLE: &'static str = "rds/archive-notice";
     const VERSION: u32 = 1;
 }

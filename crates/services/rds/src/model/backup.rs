@@ -4,20 +4,21 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_backup::{ArchivedLogFile, LogChain, LogFileSeries};
+use quorate_backup::{ArchivedLogFile, ArchivedLogRun, LogChain};
 use quorate_base::{Epoch, RegionName, UnixMillis};
 use quorate_control::Record;
 use quorate_engines::{ArchivedLogPosition, ChecksumCursor};
 
 use crate::model::{
-    InstanceRestore, InstanceSettings, PassedTrialRestore, TrialChecksumRequest, TrialRestore,
+    InstanceRestoreSource, InstanceSettings, PassedTrialRestore, ReferenceChecksumRequest,
+    TrialRestore,
 };
 
 /// A position in an instance's archived log. It counts bytes within a gapless chain of log, and rises over all of the instance's
 /// life. An engine's own log positions begin anew, or go back a little, with each promotion.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct LogOffset(pub u64);
+pub struct ArchivedLogOffset(pub u64);
 
 /// Identifies the task that archives an instance's log. It runs on the primary's node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,18 +32,18 @@ pub struct LogArchiverId {
 /// An instance's continuous backup. Id in the catalog: the instance's resource id. It outlives the instance until its objects
 /// are gone.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct InstanceBackup {
+pub struct InstanceContinuousBackup {
     /// The node that archives the log, or did last.
     pub archiver: Option<LogArchiverId>,
     /// The gapless stretches of archived log, oldest first. There is a gap between any two.
-    pub chains: Vec<LogChain<LogOffset>>,
+    pub chains: Vec<LogChain<ArchivedLogOffset>>,
     /// The WAL or binlog position at which the newest stretch of archived log ends.
     pub end: Option<ArchivedLogPosition>,
     /// Archive folders that are no longer needed, and await deletion.
     pub going: BTreeSet<String>,
     /// The deleted instance, where its backups are retained for the rest of their period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retained: Option<RetainedBackup>,
+    pub retained: Option<RetainedBackupSource>,
     /// The current or last trial restore, which verifies the backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<TrialRestore>,
@@ -51,18 +52,18 @@ pub struct InstanceBackup {
     pub proved: Option<PassedTrialRestore>,
     /// The checksums for the trial restore that is due or under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub checksums: Option<TrialChecksumRequest>,
+    pub checksums: Option<ReferenceChecksumRequest>,
     /// The point in the data at which the next trial restore's checksums continue, if the data is too large to checksum at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rotation: Option<ChecksumCursor>,
     /// The last time that the log was found not to reproduce the primary's data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub suspect: Option<SuspectLog>,
+    pub suspect: Option<SuspectLogFinding>,
 }
 
 /// A finding that the log does not reproduce the primary's data, made by a trial restore, a scrub, or a standby that stopped at it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SuspectLog {
+pub struct SuspectLogFinding {
     /// When the log was found to be faulty. Later restores need a snapshot from after this.
     pub since: UnixMillis,
     /// The name of the standby's data copy that applied the faulty log, and must be rebuilt.
@@ -71,7 +72,7 @@ pub struct SuspectLog {
 
 /// A deleted DB instance whose automated backups are retained.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RetainedBackup {
+pub struct RetainedBackupSource {
     /// The deleted instance's identifier.
     pub instance: String,
     /// When the deleted instance was created.
@@ -83,7 +84,7 @@ pub struct RetainedBackup {
     pub region: Option<RegionName>,
 }
 
-impl InstanceBackup {
+impl InstanceContinuousBackup {
     /// The archive folder of an instance's log.
     #[must_use]
     pub fn folder(resource_id: &str) -> String {
@@ -101,12 +102,12 @@ impl InstanceBackup {
 
     /// The backup's record with `archiver` as its owner. None if an archiver of a later epoch already owns it.
     #[must_use]
-    pub fn claimed_by(&self, archiver: &LogArchiverId) -> Option<InstanceBackup> {
+    pub fn claimed_by(&self, archiver: &LogArchiverId) -> Option<InstanceContinuousBackup> {
         let is_late = self
             .archiver
             .as_ref()
             .is_some_and(|present| present.epoch > archiver.epoch);
-        (!is_late).then(|| InstanceBackup {
+        (!is_late).then(|| InstanceContinuousBackup {
             archiver: Some(archiver.clone()),
             ..self.clone()
         })
@@ -114,7 +115,7 @@ impl InstanceBackup {
 
     /// The backup with its log chain ended, if that chain predates the major upgrade at epoch `upgraded`.
     #[must_use]
-    pub fn since_upgrade(&self, upgraded: Option<Epoch>) -> InstanceBackup {
+    pub fn since_upgrade(&self, upgraded: Option<Epoch>) -> InstanceContinuousBackup {
         let mut record = self.clone();
         let archived = self.archiver.as_ref().map(|archiver| archiver.epoch);
         if let Some(chain) = record.chains.last_mut().filter(|_| archived < upgraded) {
@@ -129,8 +130,8 @@ impl InstanceBackup {
     pub fn changed(
         &self,
         archiver: &LogArchiverId,
-        change: impl FnOnce(&mut InstanceBackup) -> bool,
-    ) -> Option<InstanceBackup> {
+        change: impl FnOnce(&mut InstanceContinuousBackup) -> bool,
+    ) -> Option<InstanceContinuousBackup> {
         if self.archiver.as_ref() != Some(archiver) {
             return None;
         }
@@ -147,7 +148,7 @@ impl InstanceBackup {
 
     /// The trial restore that is in progress, if any.
     #[must_use]
-    pub fn open_trial(&self) -> Option<&InstanceRestore> {
+    pub fn open_trial(&self) -> Option<&InstanceRestoreSource> {
         self.trial.as_ref()?.restore.as_ref()
     }
 
@@ -161,7 +162,7 @@ impl InstanceBackup {
     /// Appends a log file, starting a new chain if none is open. Returns false if the file does not follow the last one.
     pub fn add(
         &mut self,
-        file: &ArchivedLogFile<LogOffset>,
+        file: &ArchivedLogFile<ArchivedLogOffset>,
         end: &ArchivedLogPosition,
         now: UnixMillis,
     ) -> bool {
@@ -178,17 +179,17 @@ impl InstanceBackup {
     /// After a gap, the offset derives from the clock, at a MiB a millisecond. So it is also above any offsets that this region has
     /// lost, but that another region's replicated backups still have.
     #[must_use]
-    pub fn next_offset(&self, now: UnixMillis) -> LogOffset {
-        let of_time = LogOffset(now.0 << 20);
+    pub fn next_offset(&self, now: UnixMillis) -> ArchivedLogOffset {
+        let of_time = ArchivedLogOffset(now.0 << 20);
         match self.chains.last() {
             Some(chain) if chain.ended.is_none() => chain.end(),
-            Some(chain) => LogOffset(chain.end().0 + 1).max(of_time),
+            Some(chain) => ArchivedLogOffset(chain.end().0 + 1).max(of_time),
             None => of_time,
         }
     }
 }
 
-impl Record for InstanceBackup {
+impl Record for InstanceContinuousBackup {
     const TABLE: &'static str = "rds/instance-backup";
     const VERSION: u32 = 1;
 }
@@ -201,7 +202,7 @@ pub struct LogToReplay {
     /// The point in time up to which the archived log is replayed; none to replay all of it.
     pub to: Option<UnixMillis>,
     /// The archived log files, starting at or before the base snapshot.
-    pub runs: Vec<LogFileSeries<LogOffset>>,
+    pub runs: Vec<ArchivedLogRun<ArchivedLogOffset>>,
 }
 
 #[cfg(test)]
@@ -217,12 +218,12 @@ mod tests {
         }
     }
 
-    fn file(number: u64, after: u64, end: u64) -> ArchivedLogFile<LogOffset> {
+    fn file(number: u64, after: u64, end: u64) -> ArchivedLogFile<ArchivedLogOffset> {
         ArchivedLogFile {
             folder: String::from("x"),
             number,
-            after: LogOffset(after),
-            end: LogOffset(end),
+            after: ArchivedLogOffset(after),
+            end: ArchivedLogOffset(end),
             until: UnixMillis(end),
             groups: 1,
         }
@@ -239,13 +240,16 @@ mod tests {
     fn the_engine_that_leads_now_is_archived_and_no_earlier_one() {
         let old = archiver(1, "a");
         let new = archiver(2, "b");
-        let backup = InstanceBackup::default().claimed_by(&old).unwrap();
+        let backup = InstanceContinuousBackup::default()
+            .claimed_by(&old)
+            .unwrap();
         let backup = backup
             .changed(&old, |b| b.add(&file(0, 0, 0), &place(7), UnixMillis(1)))
             .unwrap();
         let backup = backup.claimed_by(&new).unwrap();
         assert_eq!(backup.claimed_by(&old), None);
-        let add = |b: &mut InstanceBackup| b.add(&file(1, 0, 9), &place(8), UnixMillis(1));
+        let add =
+            |b: &mut InstanceContinuousBackup| b.add(&file(1, 0, 9), &place(8), UnixMillis(1));
         assert_eq!(backup.changed(&old, add), None);
         assert_eq!(backup.changed(&new, add).unwrap().end, Some(place(8)));
         assert!(
@@ -256,7 +260,7 @@ mod tests {
 
     #[test]
     fn log_of_an_earlier_major_version_is_not_gone_on_with() {
-        let mut backup = InstanceBackup::default()
+        let mut backup = InstanceContinuousBackup::default()
             .claimed_by(&archiver(3, "a"))
             .unwrap();
         assert!(backup.add(&file(0, 0, 5), &place(1), UnixMillis(1)));
@@ -270,12 +274,15 @@ mod tests {
 
     #[test]
     fn the_places_of_a_later_chain_are_higher() {
-        let mut backup = InstanceBackup::default();
+        let mut backup = InstanceContinuousBackup::default();
         assert!(backup.add(&file(0, 0, 5), &place(1), UnixMillis(1)));
-        assert_eq!(backup.next_offset(UnixMillis(1)), LogOffset(5));
+        assert_eq!(backup.next_offset(UnixMillis(1)), ArchivedLogOffset(5));
         assert!(quorate_backup::end_chain(&mut backup.chains, "gone"));
-        assert_eq!(backup.next_offset(UnixMillis(0)), LogOffset(6));
-        assert_eq!(backup.next_offset(UnixMillis(1)), LogOffset(1 << 20));
+        assert_eq!(backup.next_offset(UnixMillis(0)), ArchivedLogOffset(6));
+        assert_eq!(
+            backup.next_offset(UnixMillis(1)),
+            ArchivedLogOffset(1 << 20)
+        );
         assert!(backup.add(&file(0, 6, 6), &place(9), UnixMillis(1)));
         assert_eq!(backup.chains.len(), 2);
     }

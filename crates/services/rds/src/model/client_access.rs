@@ -8,7 +8,7 @@ use crate::offerings::EngineProgram;
 
 /// How far clients may use a database. This is part of an engine's parameters, so it holds through restarts and failovers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ClientAccess {
+pub enum ClientAccessLevel {
     /// Clients may read and write the database.
     #[default]
     Open,
@@ -18,10 +18,10 @@ pub enum ClientAccess {
     Closed,
 }
 
-impl ClientAccess {
+impl ClientAccessLevel {
     /// Whether there is no restriction.
     pub fn is_open(&self) -> bool {
-        *self == ClientAccess::Open
+        *self == ClientAccessLevel::Open
     }
 
     /// Adds the restriction to an engine's settings.
@@ -30,7 +30,7 @@ impl ClientAccess {
         let closed = traits
             .closed_settings
             .iter()
-            .filter(|_| self == ClientAccess::Closed);
+            .filter(|_| self == ClientAccessLevel::Closed);
         let read_only = traits.read_only_settings.iter().filter(|_| !self.is_open());
         settings.extend(
             read_only

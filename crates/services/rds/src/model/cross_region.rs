@@ -9,7 +9,7 @@ use crate::model::Instance;
 
 /// Why a region replicates from an instance in another region.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CrossRegionPurpose {
+pub enum CrossRegionReplicationPurpose {
     /// The region replicates from the instance to run a read replica of it.
     Replica,
     /// The region replicates the instance's automated backups, and retains them for this many days.
@@ -32,7 +32,7 @@ pub enum SourceRegionContact {
 /// An instance in another region that this region replicates from. Id in the catalog: the replica's resource id, or for replicated
 /// backups the source's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CrossRegionSource {
+pub struct CrossRegionInstanceSource {
     /// The source's region.
     pub region: RegionName,
     /// The source's identifier in its own region.
@@ -40,16 +40,20 @@ pub struct CrossRegionSource {
     /// The source's record, as of the last poll of its region.
     pub source: Instance,
     /// Whether the source is replicated for a read replica or for its backups.
-    pub purpose: CrossRegionPurpose,
+    pub purpose: CrossRegionReplicationPurpose,
     /// The outcome of the last polls of the source's region.
     pub contact: SourceRegionContact,
 }
 
-impl CrossRegionSource {
+impl CrossRegionInstanceSource {
     /// The record updated after a successful poll of the source's region; none if nothing changed.
     #[must_use]
-    pub fn after_contact(&self, name: String, source: Instance) -> Option<CrossRegionSource> {
-        let met = CrossRegionSource {
+    pub fn after_contact(
+        &self,
+        name: String,
+        source: Instance,
+    ) -> Option<CrossRegionInstanceSource> {
+        let met = CrossRegionInstanceSource {
             name,
             source,
             contact: SourceRegionContact::Made,
@@ -59,14 +63,14 @@ impl CrossRegionSource {
     }
 }
 
-impl Record for CrossRegionSource {
+impl Record for CrossRegionInstanceSource {
     const TABLE: &'static str = "rds/following";
     const VERSION: u32 = 1;
 }
 
-/// Records that another region replicates from an instance or cluster in this region. Id in the catalog: [`CrossRegionFollower::id`].
+/// Records that another region replicates from an instance or cluster in this region. Id in the catalog: [`RemoteFollowerRegistration::id`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CrossRegionFollower {
+pub struct RemoteFollowerRegistration {
     /// The region that replicates from this region's instance or cluster.
     pub region: RegionName,
     /// The resource id of this region's instance or cluster that is replicated.
@@ -79,15 +83,15 @@ pub struct CrossRegionFollower {
     pub engine_version: Option<String>,
 }
 
-impl CrossRegionFollower {
-    /// The catalog id of this record, from the replicating region and the id of that region's own [`CrossRegionSource`] record.
+impl RemoteFollowerRegistration {
+    /// The catalog id of this record, from the replicating region and the id of that region's own [`CrossRegionInstanceSource`] record.
     #[must_use]
     pub fn id(region: &RegionName, following: &str) -> String {
         format!("{region}:{following}")
     }
 }
 
-impl Record for CrossRegionFollower {
+impl Record for RemoteFollowerRegistration {
     const TABLE: &'static str = "rds/follower";
     const VERSION: u32 = 1;
 }

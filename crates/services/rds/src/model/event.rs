@@ -11,7 +11,7 @@ pub struct Event {
     /// When the event happened.
     pub at: UnixMillis,
     /// The kind of resource.
-    pub source: EventSource,
+    pub source: RdsEventSourceType,
     /// The resource's identifier.
     pub source_id: String,
     /// The ARN of the resource that the event is about.
@@ -25,7 +25,7 @@ pub struct Event {
 /// `SourceType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum EventSource {
+pub enum RdsEventSourceType {
     /// A DB instance.
     DbInstance,
     /// A DB parameter group.

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{EndpointAddress, Record};
 
-use super::ClientAccess;
+use super::ClientAccessLevel;
 use crate::model::{
-    InstanceRestore, InstanceSettings, InstanceStatus, InstanceTopology, KmsKeyLock, MajorUpgrade,
-    MemberState, MultiAzClusterState, PasswordVerifier, StorageState, Tag,
+    CopyLifecycleState, InstanceRestoreSource, InstanceSettings, InstanceStatus, InstanceTopology,
+    KmsKeyLock, MajorUpgrade, MultiAzClusterState, PasswordVerifier, StorageLimitState, Tag,
 };
 use crate::offerings::EngineProgram;
 
@@ -30,9 +30,9 @@ pub struct Instance {
     /// The changes that wait for the maintenance window, a reboot, or (with `apply_now`) the controller.
     pub pending: PendingChanges,
     /// The operation that the user last ordered, until it is carried out.
-    pub order: Option<InstanceOperation>,
+    pub order: Option<QueuedInstanceOperation>,
     /// Whether the instance's engines should be running, stopped or deleted.
-    pub desired: DesiredState,
+    pub desired: DesiredInstanceState,
     /// The instance's status, `DBInstanceStatus`.
     pub status: InstanceStatus,
     /// Why the status is not `available`, where there is more to say than the status.
@@ -57,12 +57,12 @@ pub struct Instance {
     pub tags: Vec<Tag>,
     /// A digest of the parameters that the primary's engine was last started or reloaded with, and whether a static parameter
     /// waits for a reboot: gives `ParameterApplyStatus`.
-    pub parameters_applied: ParameterApplyState,
+    pub parameters_applied: EngineParameterStatus,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
     /// The backup that the instance is being restored from; cleared once it has served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub restore: Option<InstanceRestore>,
+    pub restore: Option<InstanceRestoreSource>,
     /// The snapshot to take before the instance is deleted, or before it is stopped if its status is `stopping`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub final_snapshot: Option<String>,
@@ -73,8 +73,8 @@ pub struct Instance {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_upgraded: bool,
     /// The observed state of the instance's storage limit and autoscaling.
-    #[serde(default, skip_serializing_if = "StorageState::is_unseen")]
-    pub storage: StorageState,
+    #[serde(default, skip_serializing_if = "StorageLimitState::is_unseen")]
+    pub storage: StorageLimitState,
     /// The additional state of a Multi-AZ DB cluster; none if this record is of a plain DB instance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<MultiAzClusterState>,
@@ -85,8 +85,8 @@ pub struct Instance {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_lock: Option<KmsKeyLock>,
     /// How far clients are restricted during a blue/green deployment or its switchover.
-    #[serde(default, skip_serializing_if = "ClientAccess::is_open")]
-    pub access: ClientAccess,
+    #[serde(default, skip_serializing_if = "ClientAccessLevel::is_open")]
+    pub access: ClientAccessLevel,
 }
 
 /// The identifier and endpoint address that a DB instance had before it was renamed.
@@ -100,7 +100,7 @@ pub struct NameBeforeRename {
 
 /// The status of applying a parameter group to an engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ParameterApplyState {
+pub struct EngineParameterStatus {
     /// A digest of the parameters that the running engine was last given; empty before the first start.
     pub digest: String,
     /// Whether a static parameter differs from what the engine runs with.
@@ -174,7 +174,7 @@ impl PendingChanges {
 
 /// A one-time operation that a user or the controller has requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum InstanceOperation {
+pub enum QueuedInstanceOperation {
     /// `RebootDBInstance` without failover: the primary's engine restarts.
     Reboot,
     /// `RebootDBInstance` with `ForceFailover`: the primary and the standby swap roles.
@@ -187,22 +187,22 @@ pub enum InstanceOperation {
     HandOver,
 }
 
-impl InstanceOperation {
+impl QueuedInstanceOperation {
     /// Whether it ends only when a standby takes over.
     #[must_use]
     pub fn needs_standby(&self) -> bool {
         matches!(
             self,
-            InstanceOperation::RebootWithFailover
-                | InstanceOperation::RenewStandby
-                | InstanceOperation::HandOver
+            QueuedInstanceOperation::RebootWithFailover
+                | QueuedInstanceOperation::RenewStandby
+                | QueuedInstanceOperation::HandOver
         )
     }
 }
 
 /// Whether a DB instance should be running, stopped or deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum DesiredState {
+pub enum DesiredInstanceState {
     /// The instance's engines should run.
     Running,
     /// `StopDBInstance`: data is kept, engines are not.
@@ -237,7 +237,7 @@ impl Instance {
     #[must_use]
     pub fn has_failed_primary(&self) -> bool {
         let primary = self.topology.primary_member();
-        primary.is_some_and(|member| member.state == MemberState::Failed)
+        primary.is_some_and(|member| member.state == CopyLifecycleState::Failed)
     }
 
     /// Whether a change waits for a standby. That may never be built, so the user can still take a snapshot or turn Multi-AZ off.
@@ -259,7 +259,7 @@ impl Instance {
             && self
                 .order
                 .as_ref()
-                .is_none_or(InstanceOperation::needs_standby)
+                .is_none_or(QueuedInstanceOperation::needs_standby)
     }
 
     /// Whether a change waits for the engine to take the master password. A session's lock may hold that up for ever, so the user
@@ -282,7 +282,7 @@ impl Instance {
     pub fn abandon_upgrade(&mut self, was_stopped: bool) {
         self.upgrade = None;
         if was_stopped {
-            self.order = Some(InstanceOperation::Reboot);
+            self.order = Some(QueuedInstanceOperation::Reboot);
         }
         self.status = match self.status {
             InstanceStatus::Deleting => InstanceStatus::Deleting,
@@ -305,7 +305,7 @@ impl Instance {
             settings,
             pending: PendingChanges::default(),
             order: None,
-            desired: DesiredState::Running,
+            desired: DesiredInstanceState::Running,
             status: InstanceStatus::Creating,
             status_detail: None,
             source: None,
@@ -318,7 +318,7 @@ impl Instance {
             },
             endpoint,
             tags: Vec::new(),
-            parameters_applied: ParameterApplyState::default(),
+            parameters_applied: EngineParameterStatus::default(),
             credentials_applied: None,
             restore: None,
             final_snapshot: None,
@@ -326,8 +326,8 @@ impl Instance {
             was_upgraded: false,
             former_name: None,
             key_lock: None,
-            access: ClientAccess::Open,
-            storage: StorageState::default(),
+            access: ClientAccessLevel::Open,
+            storage: StorageLimitState::default(),
             cluster: None,
         }
     }
@@ -337,7 +337,7 @@ impl Instance {
         self.topology
             .primary_member()?
             .address
-            .filter(|_| self.topology.is_serving() && self.access != ClientAccess::Closed)
+            .filter(|_| self.topology.is_serving() && self.access != ClientAccessLevel::Closed)
     }
 
     /// The instance's status as the API reports it, which shows whether its KMS key is unusable.

@@ -6,7 +6,9 @@
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::DiskRollback;
 
-use super::{Instance, InstanceOperation, InstanceTopology, LostCommitsEvidence, MemberState};
+use super::{
+    CopyLifecycleState, Instance, InstanceTopology, LostCommitsEvidence, QueuedInstanceOperation,
+};
 
 impl InstanceTopology {
     /// Whether a node's copy may lack commits that it had acknowledged.
@@ -34,7 +36,7 @@ impl InstanceTopology {
             Some(LostCommitsEvidence::Disk(needed)) if rollback.found.covers(needed) => {
                 member.behind = None
             }
-            None if self.serving.is_some() && member.state != MemberState::Placed => {
+            None if self.serving.is_some() && member.state != CopyLifecycleState::Placed => {
                 self.fall_behind(node, LostCommitsEvidence::Disk(rollback.expected));
             }
             _ => {}
@@ -76,7 +78,7 @@ impl InstanceTopology {
         self.in_sync = false;
         self.primary_down = false;
         self.failover = None;
-        self.set_state(node, MemberState::Building, now);
+        self.set_state(node, CopyLifecycleState::Building, now);
         for (other, member) in &mut self.members {
             member.behind = (other != node).then_some(LostCommitsEvidence::Log);
         }
@@ -91,7 +93,7 @@ impl Instance {
             self.order.take_if(|order| {
                 matches!(
                     order,
-                    InstanceOperation::Reboot | InstanceOperation::RebootWithFailover
+                    QueuedInstanceOperation::Reboot | QueuedInstanceOperation::RebootWithFailover
                 )
             });
         }
@@ -115,7 +117,7 @@ mod tests {
         };
         for zone in ['a', 'b'] {
             topology.place(&node(zone), NOW);
-            topology.set_state(&node(zone), MemberState::Running, NOW);
+            topology.set_state(&node(zone), CopyLifecycleState::Running, NOW);
         }
         topology.serve(&node('a'), Epoch::FIRST);
         topology

@@ -8,10 +8,11 @@ mod client_access;
 mod cross_region;
 mod event;
 mod event_subscription;
-mod host;
+mod installed_engines;
 mod instance;
 mod kms_key_lock;
 mod lost_commits;
+mod major_upgrade;
 mod multi_az_cluster;
 mod option_group;
 mod parameter_group;
@@ -25,27 +26,31 @@ mod storage;
 mod stored_options;
 mod subnet_group;
 mod topology;
-mod transitions;
+mod topology_transitions;
 mod trial_restore;
-mod upgrade;
 
 pub use archive_health::ArchiveHealthReport;
-pub(crate) use archive_health::ArchiveOutageNotice;
+pub(crate) use archive_health::ArchiveOutageNoticeRecord;
 pub use backup::{
-    InstanceBackup, LogArchiverId, LogOffset, LogToReplay, RetainedBackup, SuspectLog,
+    ArchivedLogOffset, InstanceContinuousBackup, LogArchiverId, LogToReplay, RetainedBackupSource,
+    SuspectLogFinding,
 };
-pub use client_access::ClientAccess;
+pub use client_access::ClientAccessLevel;
 pub use cross_region::{
-    CrossRegionFollower, CrossRegionPurpose, CrossRegionSource, SourceRegionContact,
+    CrossRegionInstanceSource, CrossRegionReplicationPurpose, RemoteFollowerRegistration,
+    SourceRegionContact,
 };
-pub use event::{Event, EventCategory, EventSource};
+pub use event::{Event, EventCategory, RdsEventSourceType};
 pub use event_subscription::EventSubscription;
-pub use host::{EngineParameters, EngineVersion, HostEngineList, ParameterListRequest};
+pub use installed_engines::{
+    HostEngineList, InstalledEngineVersion, ParameterDiscoveryRequest, SupportedEngineParameters,
+};
 pub use instance::{
-    DesiredState, Instance, InstanceOperation, NameBeforeRename, ParameterApplyState,
-    PendingChanges,
+    DesiredInstanceState, EngineParameterStatus, Instance, NameBeforeRename, PendingChanges,
+    QueuedInstanceOperation,
 };
 pub use kms_key_lock::KmsKeyLock;
+pub use major_upgrade::{MajorUpgrade, MajorUpgradeStage};
 pub use multi_az_cluster::{
     MultiAzClusterInstance, MultiAzClusterState, cluster_named, id_of_cluster, reported_name,
     reword_for_cluster,
@@ -53,25 +58,27 @@ pub use multi_az_cluster::{
 pub use option_group::OptionGroup;
 pub use parameter_group::{ApplyMethod, IgnoredParameterValue, ParameterGroup, ParameterSetting};
 pub use quorate_secrets::MasterUserSecret;
-pub use report::{EngineState, MemberReport, StorageUsageReport, TakeoverReadiness};
+pub use report::{MemberReport, ReportedMemberEngineState, StorageUsageReport, TakeoverReadiness};
 pub use resource_id::resource_id;
 pub use settings::InstanceSettings;
-pub use snapshot::{InstanceRestore, Snapshot, SnapshotObject};
+pub use snapshot::{InstanceRestoreSource, Snapshot, SnapshotObject};
 pub use snapshot_status::SnapshotStatus;
 pub use status::InstanceStatus;
-pub use storage::StorageState;
-pub use stored_options::{ActivityStream, AssociatedRole, PerformanceInsights, StoredOptions};
+pub use storage::StorageLimitState;
+pub use stored_options::{
+    ActivityStreamSettings, AssociatedRole, PerformanceInsightsSettings, StoredOptions,
+};
 pub use subnet_group::SubnetGroup;
 pub use topology::{
-    Failover, InstanceMember, InstanceTopology, LostCommitsEvidence, MemberState, TopologyRole,
+    CopyLifecycleState, Failover, InstanceMember, InstanceTopology, LostCommitsEvidence,
+    TopologyRole,
 };
 pub use trial_restore::{
-    PassedTrialRestore, ReferenceChecksums, TrialChecksumOutcome, TrialChecksumRequest,
+    PassedTrialRestore, ReferenceChecksumOutcome, ReferenceChecksumRequest, ReferenceChecksums,
     TrialRestore,
 };
-pub use upgrade::{MajorUpgrade, UpgradeStage};
 
 pub use quorate_engines::ArchivedLogPosition;
 pub use quorate_wire::tags::{Tag, users_tags};
 
-pub use crate::offerings::{ParameterContext, ParameterSpec, PasswordVerifier};
+pub use crate::offerings::{ParameterApplyContext, ParameterSpec, PasswordVerifier};

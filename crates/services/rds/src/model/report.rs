@@ -8,7 +8,7 @@ use quorate_base::Epoch;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
     /// The state of the member's database engine.
-    pub engine: EngineState,
+    pub engine: ReportedMemberEngineState,
     /// The instance's failover epoch at which the member's engine runs.
     pub epoch: Epoch,
     /// For a follower: whether it streams from its upstream.
@@ -64,7 +64,7 @@ pub struct StorageUsageReport {
 /// The state of a member's engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum EngineState {
+pub enum ReportedMemberEngineState {
     /// The member's engine is not running.
     Down,
     /// The data is being copied or rewound.

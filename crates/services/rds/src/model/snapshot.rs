@@ -11,7 +11,8 @@ use quorate_base::UnixMillis;
 use quorate_control::Record;
 
 use crate::model::{
-    Instance, InstanceSettings, LogOffset, LogToReplay, SnapshotStatus, Tag, snapshot_status,
+    ArchivedLogOffset, Instance, InstanceSettings, LogToReplay, SnapshotStatus, Tag,
+    snapshot_status,
 };
 
 /// A snapshot of an instance. Id in the catalog: the DB snapshot identifier, in lower case.
@@ -70,7 +71,7 @@ pub struct SnapshotObject {
     pub data_bytes: u64,
     /// The offset in the archived log from which a restore of this snapshot replays.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub log_from: Option<LogOffset>,
+    pub log_from: Option<ArchivedLogOffset>,
     /// A time by which the snapshot's copy was complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub complete_at: Option<UnixMillis>,
@@ -90,7 +91,7 @@ impl SnapshotObject {
 
 /// The snapshot and archived log from which a new DB instance is restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct InstanceRestore {
+pub struct InstanceRestoreSource {
     /// The DB snapshot identifier.
     pub snapshot: String,
     /// The archive object that holds the data of the snapshot to restore.

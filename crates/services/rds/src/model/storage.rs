@@ -6,7 +6,7 @@ use quorate_base::UnixMillis;
 
 /// The observed state of an instance's storage limit and autoscaling.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StorageState {
+pub struct StorageLimitState {
     /// Whether `AllocatedStorage` is enforced. Enforcement begins once the allocation is known to fit the existing data, which a
     /// restore or an earlier release may have left larger.
     pub is_limit: bool,
@@ -25,20 +25,20 @@ pub struct StorageState {
     pub growth_refused: Option<String>,
 }
 
-impl StorageState {
+impl StorageLimitState {
     /// The storage state of a new, empty instance.
     #[must_use]
-    pub fn of_new() -> StorageState {
-        StorageState {
+    pub fn of_new() -> StorageLimitState {
+        StorageLimitState {
             is_limit: true,
             counts_logs: true,
-            ..StorageState::default()
+            ..StorageLimitState::default()
         }
     }
 
     /// Whether the storage has never been observed.
     #[must_use]
     pub fn is_unseen(&self) -> bool {
-        *self == StorageState::default()
+        *self == StorageLimitState::default()
     }
 }

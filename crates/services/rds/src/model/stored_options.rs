@@ -1,8 +1,8 @@
-//! Options of AWS's that do not change how an engine runs. Most have no effect; `monitored` reads those for logs and Performance Insights.
+//! Options of AWS's that do not change how an engine runs. Most have no effect; `monitored_instances` reads those for logs and Performance Insights.
 
 use serde::{Deserialize, Serialize};
 
-use quorate_wire::parameters::ExtraParameters;
+use quorate_wire::request_parameters::UnmappedParameters;
 use quorate_wire::tags::Tag;
 
 /// The settings of a DB instance or cluster that are stored and echoed in responses. Tools such as Terraform then see them as
@@ -17,14 +17,14 @@ pub struct StoredOptions {
     /// `EnableCloudwatchLogsExports`: the names of the exported logs.
     pub log_exports: Vec<String>,
     /// `KmsKeyId`, as an ARN. Unlike the other stored settings it has an effect: the resource is stopped while the key is disabled
-    /// (`KeyLock`).
+    /// (`KmsKeyLock`).
     pub key: Option<String>,
     /// Enhanced Monitoring's `MonitoringInterval`, in seconds.
     pub monitoring_interval_s: u32,
     /// Enhanced Monitoring's `MonitoringRoleArn`.
     pub monitoring_role: Option<String>,
     /// The Performance Insights settings; none unless `EnablePerformanceInsights` is set.
-    pub performance_insights: Option<PerformanceInsights>,
+    pub performance_insights: Option<PerformanceInsightsSettings>,
     /// `TagSpecifications`: the tags of the automated backup.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backup_tags: Vec<Tag>,
@@ -33,10 +33,10 @@ pub struct StoredOptions {
     pub roles: Vec<AssociatedRole>,
     /// The activity stream, while it is started.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub activity_stream: Option<ActivityStream>,
+    pub activity_stream: Option<ActivityStreamSettings>,
     /// The stored request parameters that have no field of their own.
-    #[serde(skip_serializing_if = "ExtraParameters::is_empty")]
-    pub others: ExtraParameters,
+    #[serde(skip_serializing_if = "UnmappedParameters::is_empty")]
+    pub others: UnmappedParameters,
 }
 
 impl StoredOptions {
@@ -60,7 +60,7 @@ pub struct AssociatedRole {
 
 /// The requested settings of an activity stream.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ActivityStream {
+pub struct ActivityStreamSettings {
     /// The activity stream's `KmsKeyId`, as the request gave it.
     pub key: String,
     /// The activity stream's `Mode`, as the request gave it.
@@ -71,7 +71,7 @@ pub struct ActivityStream {
 
 /// The requested settings of Performance Insights.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PerformanceInsights {
+pub struct PerformanceInsightsSettings {
     /// `PerformanceInsightsKMSKeyId`, as an ARN.
     pub key: Option<String>,
     /// The `PerformanceInsightsRetentionPeriod`, in days.

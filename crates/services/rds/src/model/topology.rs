@@ -63,7 +63,7 @@ fn is_none_yet(number: &u32) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceMember {
     /// The copy's lifecycle state.
-    pub state: MemberState,
+    pub state: CopyLifecycleState,
     /// Where its engine listens, chosen by its node.
     pub address: Option<SocketAddr>,
     /// The incarnation number of this member's data. The node discards data of another incarnation, and copies it afresh.
@@ -88,7 +88,7 @@ pub enum LostCommitsEvidence {
 /// The lifecycle state of a member's copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum MemberState {
+pub enum CopyLifecycleState {
     /// The member is assigned to a node, which has not created its data yet.
     Placed,
     /// The member's data is being copied, or rewound to follow a new primary.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_engines::ChecksumCursor;
 
-use crate::model::{InstanceBackup, InstanceRestore};
+use crate::model::{InstanceContinuousBackup, InstanceRestoreSource};
 
 /// A trial restore, which is verified and then discarded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,7 +15,7 @@ pub struct TrialRestore {
     /// When the trial restore was requested.
     pub began: UnixMillis,
     /// The backup that is being restored; none once the trial is over.
-    pub restore: Option<InstanceRestore>,
+    pub restore: Option<InstanceRestoreSource>,
     /// Why the trial restore failed, once it has.
     pub failure: Option<String>,
 }
@@ -31,18 +31,18 @@ pub struct PassedTrialRestore {
 
 /// The request to the primary's agent for the checksums of the next trial restore. It stays until that trial is over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TrialChecksumRequest {
+pub struct ReferenceChecksumRequest {
     /// When the checksums were requested.
     pub asked_at: UnixMillis,
     /// The time limit for computing the checksums on the primary.
     pub within_ms: u64,
     /// The outcome of the request for checksums; none while it is pending.
-    pub outcome: Option<TrialChecksumOutcome>,
+    pub outcome: Option<ReferenceChecksumOutcome>,
 }
 
 /// The outcome of asking the primary for the checksums that a trial restore is compared with.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TrialChecksumOutcome {
+pub enum ReferenceChecksumOutcome {
     /// The primary has computed the checksums, and stored them in the archive.
     Taken(ReferenceChecksums),
     /// No checksums could be taken, for this reason. The trial restore runs without them.
@@ -64,11 +64,11 @@ pub struct ReferenceChecksums {
     pub next: Option<ChecksumCursor>,
 }
 
-impl TrialChecksumRequest {
+impl ReferenceChecksumRequest {
     /// The archive folder that holds the checksums which the primary computes for this request.
     #[must_use]
     pub fn folder(&self, resource_id: &str) -> String {
-        let backups = InstanceBackup::folder(resource_id);
+        let backups = InstanceContinuousBackup::folder(resource_id);
         format!("{backups}/checksums/{}", self.asked_at.0)
     }
 }

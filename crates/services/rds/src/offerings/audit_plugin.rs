@@ -7,7 +7,7 @@ pub const AUDIT_OPTION: &str = "MARIADB_AUDIT_PLUGIN";
 
 /// A setting of the audit plugin's option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AuditSetting {
+pub struct AuditPluginSetting {
     /// As in `SERVER_AUDIT_EVENTS`; the server's variable has the same name in lower case.
     pub name: &'static str,
     /// The audit setting's default value.
@@ -16,15 +16,15 @@ pub struct AuditSetting {
     pub numeric: bool,
 }
 
-const fn setting(name: &'static str, default: &'static str, numeric: bool) -> AuditSetting {
-    AuditSetting {
+const fn setting(name: &'static str, default: &'static str, numeric: bool) -> AuditPluginSetting {
+    AuditPluginSetting {
         name,
         default,
         numeric,
     }
 }
 
-pub(super) const SETTINGS: [AuditSetting; 7] = [
+pub(super) const SETTINGS: [AuditPluginSetting; 7] = [
     setting("SERVER_AUDIT_EVENTS", "CONNECT,QUERY", false),
     setting("SERVER_AUDIT_EXCL_USERS", "", false),
     setting("SERVER_AUDIT_FILE_ROTATE_SIZE", "1000000", true),
@@ -36,6 +36,6 @@ pub(super) const SETTINGS: [AuditSetting; 7] = [
 
 /// The option's settings, for engines that have it.
 #[must_use]
-pub fn audit_settings(program: EngineProgram) -> &'static [AuditSetting] {
+pub fn audit_settings(program: EngineProgram) -> &'static [AuditPluginSetting] {
     program.traits().audit_settings
 }

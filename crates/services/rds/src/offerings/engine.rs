@@ -6,7 +6,7 @@
 
 use quorate_mysql::Flavour;
 
-use crate::offerings::versions::version_key;
+use crate::offerings::version_compatibility::version_key;
 
 /// The engine of a DB cluster that is PostgreSQL.
 pub const AURORA_POSTGRESQL: &str = "aurora-postgresql";

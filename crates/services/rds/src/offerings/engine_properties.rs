@@ -9,7 +9,7 @@ use quorate_postgres::MODULE_MAJORS;
 use super::added_parameters::{ADDED, AddedParameter, OF_MYSQL};
 use super::parameter_rules::{self, ParameterRuleIndex, is_among};
 use super::{
-    AuditSetting, EngineProgram, ParameterDefault, PasswordVerifier, audit_plugin,
+    AuditPluginSetting, EngineProgram, ParameterDefault, PasswordVerifier, audit_plugin,
     default_parameters,
 };
 
@@ -51,7 +51,7 @@ pub struct EngineProperties {
     pub(super) upgrade_steps: &'static [(&'static str, &'static str)],
     /// The major versions for which Quorate has server extensions; none if this server needs no extension.
     pub(super) module_majors: Option<RangeInclusive<u32>>,
-    pub(super) audit_settings: &'static [AuditSetting],
+    pub(super) audit_settings: &'static [AuditPluginSetting],
     pub(super) parameter_rules: &'static LazyLock<ParameterRuleIndex>,
     pub(super) parameters_of_aws: &'static [&'static str],
     pub(super) added_parameters: &'static [AddedParameter],
@@ -60,9 +60,9 @@ pub struct EngineProperties {
     pub later_defaults: &'static [(&'static str, &'static str)],
     /// The parameter defaults that only newer Aurora clusters (`has_later_defaults`) get.
     pub later_defaults_of_clusters: &'static [(&'static str, &'static str)],
-    /// The engine settings that make clients read-only during a blue/green deployment (`ClientAccess::ReadOnly`).
+    /// The engine settings that make clients read-only during a blue/green deployment (`ClientAccessLevel::ReadOnly`).
     pub read_only_settings: &'static [(&'static str, &'static str)],
-    /// The additional engine settings that block all clients' writes during a switchover (`ClientAccess::Closed`).
+    /// The additional engine settings that block all clients' writes during a switchover (`ClientAccessLevel::Closed`).
     pub closed_settings: &'static [(&'static str, &'static str)],
 }
 

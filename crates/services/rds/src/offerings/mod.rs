@@ -13,12 +13,12 @@ mod parameter_rules;
 mod parameter_spec;
 mod password_verifier;
 mod preload_libraries;
-mod version_notices;
+mod substitution_notices;
+mod version_compatibility;
 mod version_substitution;
-mod versions;
 
 pub use added_parameters::added_parameters;
-pub use audit_plugin::{AUDIT_OPTION, AuditSetting, audit_settings};
+pub use audit_plugin::{AUDIT_OPTION, AuditPluginSetting, audit_settings};
 pub use default_parameters::{
     ParameterDefault, find_aurora_default, find_default, parameter_defaults,
 };
@@ -35,11 +35,11 @@ pub use parameter_rules::postgres::{
     lends_admin_privileges,
 };
 pub use parameter_rules::{ParameterRule, is_aws_name, rule_of};
-pub use parameter_spec::{ParameterContext, ParameterSpec};
+pub use parameter_spec::{ParameterApplyContext, ParameterSpec};
 pub use password_verifier::PasswordVerifier;
 pub use preload_libraries::{LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, PreloadLibrary};
-pub use version_notices::{lacks_modules, version_notice};
-pub use version_substitution::{nearest, requested_major, split_family};
-pub use versions::{
+pub use substitution_notices::{lacks_modules, version_notice};
+pub use version_compatibility::{
     is_major_upgrade, is_minor_upgrade, is_of_other_format, series_of, version_for, version_key,
 };
+pub use version_substitution::{nearest, requested_major, split_family};

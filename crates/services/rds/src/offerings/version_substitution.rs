@@ -1,7 +1,7 @@
 //! Chooses the installed engine version that substitutes for a requested one that no host has. Pure.
 
 use crate::offerings::engine::ApiEngine;
-use crate::offerings::versions::version_key;
+use crate::offerings::version_compatibility::version_key;
 
 const VERSION_CHARS_MAX: usize = 64;
 

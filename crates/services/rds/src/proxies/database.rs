@@ -6,7 +6,9 @@ use quorate_control::{CatalogError, StoredRecord, View};
 use super::drain::reader_id;
 use crate::clusters::model::Cluster;
 use crate::clusters::transitions::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
-use crate::model::{DesiredState, Instance, InstanceOperation, id_of_cluster, reported_name};
+use crate::model::{
+    DesiredInstanceState, Instance, QueuedInstanceOperation, id_of_cluster, reported_name,
+};
 
 /// The instance or cluster behind a DB proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,7 +21,7 @@ pub struct ProxyTargetDatabase {
     /// Whether it is a cluster that follows another, so that even its writer only serves reads.
     pub is_secondary: bool,
     pub engine_version: String,
-    pub desired: DesiredState,
+    pub desired: DesiredInstanceState,
     pub epoch: Epoch,
     /// Whether this is a serverless database that pauses when it has no connections.
     pub pauses: bool,
@@ -97,8 +99,8 @@ impl ProxyTargetDatabase {
             .topology
             .followers()
             .map(|node| reader_id(&record.resource_id, node));
-        let primary =
-            (record.order == Some(InstanceOperation::Reboot)).then(|| record.resource_id.clone());
+        let primary = (record.order == Some(QueuedInstanceOperation::Reboot))
+            .then(|| record.resource_id.clone());
         let rebooting = readers.chain(primary).collect();
         ProxyTargetDatabase {
             name: reported_name(&id).to_owned(),

@@ -9,7 +9,7 @@
 use std::net::SocketAddr;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
-use quorate_control::{Catalog, CatalogError, PlannedChange, Record, Txn, View, key_of};
+use quorate_control::{Catalog, CatalogError, PlannedCatalogChange, Record, Txn, View, key_of};
 use serde::{Deserialize, Serialize};
 
 use super::{GatewayProxyReport, Proxy, ProxyTargetDatabase};
@@ -61,7 +61,7 @@ pub enum ProxyDrainStatus {
     /// The planned failover or reboot may begin.
     Granted,
     /// The failover or reboot must wait for DB proxies to drain. The plan, if any, requests that drain from the gateways.
-    Pending(Option<PlannedChange>),
+    Pending(Option<PlannedCatalogChange>),
 }
 
 pub(super) fn reader_id(resource_id: &str, node: &NodeId) -> String {
@@ -174,7 +174,7 @@ impl PlannedInterruption {
                     since: now,
                 },
             );
-            return Ok(ProxyDrainStatus::Pending(Some(PlannedChange {
+            return Ok(ProxyDrainStatus::Pending(Some(PlannedCatalogChange {
                 txn,
                 what: format!("{id}: proxies drain"),
             })));
@@ -240,13 +240,13 @@ impl ProxyDrainRequest {
     pub(crate) fn plan_removals(
         view: &View,
         now: UnixMillis,
-    ) -> Result<Vec<PlannedChange>, CatalogError> {
+    ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
         let mut plans = Vec::new();
         for stored in view.list::<ProxyDrainRequest>()? {
             if !ProxyTargetDatabase::find(view, &stored.record.interruption.database)?
                 .is_some_and(|it| stored.record.is_in_force(&it, now))
             {
-                plans.push(PlannedChange {
+                plans.push(PlannedCatalogChange {
                     txn: Txn::new().remove(&stored),
                     what: format!("{}: the drain is over", stored.id),
                 });

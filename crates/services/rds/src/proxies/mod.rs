@@ -11,6 +11,6 @@ pub use database::{ProxyTargetDatabase, ProxyTargetInstance};
 pub use drain::{PlannedInterruption, ProxyDrainRequest, ProxyDrainStatus};
 pub use gateway_report::{GatewayProxyReport, ProxyTargetHealth};
 pub use proxy::{
-    EngineFamily, Proxy, ProxyAuth, ProxyEndpoint, ProxyNetworkSettings, TargetGroup,
+    Proxy, ProxyAuth, ProxyEndpoint, ProxyEngineFamily, ProxyNetworkSettings, ProxyTargetGroup,
     is_proxy_endpoint,
 };

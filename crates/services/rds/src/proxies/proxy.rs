@@ -17,7 +17,7 @@ use crate::offerings::EngineProgram;
 pub struct Proxy {
     /// The DB proxy's generated id, which ends its ARN, as in `prx-0123456789abcdef0`.
     pub resource_id: String,
-    pub family: EngineFamily,
+    pub family: ProxyEngineFamily,
     pub auth: Vec<ProxyAuth>,
     pub role_arn: String,
     pub requires_tls: bool,
@@ -25,14 +25,14 @@ pub struct Proxy {
     pub debug_logging: bool,
     pub updated_at: UnixMillis,
     pub tags: Vec<Tag>,
-    pub group: TargetGroup,
+    pub group: ProxyTargetGroup,
     /// The proxy's endpoints, by name. One is [`Proxy::DEFAULT`].
     pub endpoints: BTreeMap<String, ProxyEndpoint>,
 }
 
-/// `EngineFamily`.
+/// `ProxyEngineFamily`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum EngineFamily {
+pub enum ProxyEngineFamily {
     /// MySQL and MariaDB.
     Mysql,
     /// PostgreSQL.
@@ -53,7 +53,7 @@ pub struct ProxyAuth {
 /// A proxy's only target group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the others are AWS's members")]
-pub struct TargetGroup {
+pub struct ProxyTargetGroup {
     pub resource_id: String,
     /// The resource id of the DB instance or cluster that is registered as the proxy's target. That database may since have been
     /// deleted.
@@ -87,32 +87,32 @@ pub struct ProxyNetworkSettings {
     pub security_groups: Vec<String>,
 }
 
-impl EngineFamily {
+impl ProxyEngineFamily {
     /// The proxy engine family for an instance's or cluster's engine version.
-    pub fn of_version(engine_version: &str) -> EngineFamily {
+    pub fn of_version(engine_version: &str) -> ProxyEngineFamily {
         if EngineProgram::of_version(engine_version)
             .traits()
             .greets_first
         {
-            EngineFamily::Mysql
+            ProxyEngineFamily::Mysql
         } else {
-            EngineFamily::Postgresql
+            ProxyEngineFamily::Postgresql
         }
     }
 
     /// The value's name in AWS's API.
     pub fn as_str(self) -> &'static str {
         match self {
-            EngineFamily::Mysql => "MYSQL",
-            EngineFamily::Postgresql => "POSTGRESQL",
+            ProxyEngineFamily::Mysql => "MYSQL",
+            ProxyEngineFamily::Postgresql => "POSTGRESQL",
         }
     }
 
     /// The port of a DB proxy for this engine family. Clients assume it, because the API reports no port for a proxy.
     pub fn port(self) -> u16 {
         match self {
-            EngineFamily::Mysql => 3306,
-            EngineFamily::Postgresql => 5432,
+            ProxyEngineFamily::Mysql => 3306,
+            ProxyEngineFamily::Postgresql => 5432,
         }
     }
 }

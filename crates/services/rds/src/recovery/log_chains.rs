@@ -1,6 +1,6 @@
 //! Lists the archived log of an instance or a cluster.
 
-use quorate_backup::{BaseBackup, LogChain, LogFileSeries, restorable};
+use quorate_backup::{ArchivedLogRun, BaseBackup, LogChain, restorable};
 use quorate_control::{ArchivedBackup, BackupObjects};
 
 use super::ANY_AGE_DAYS;
@@ -22,7 +22,7 @@ pub fn archived_log<P: Copy + Default + Ord>(
         )
         .pop()?;
         let objects = BackupObjects {
-            names: chain.runs.iter().flat_map(LogFileSeries::names).collect(),
+            names: chain.runs.iter().flat_map(ArchivedLogRun::names).collect(),
             manifest: None,
         };
         Some(ArchivedBackup {

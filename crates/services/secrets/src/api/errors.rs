@@ -1,26 +1,26 @@
 //! The API errors that are specific to Secrets Manager.
 
-use quorate_kms::KeyError;
-use quorate_wire::frame::ApiCallError;
-use quorate_wire::model::Operations;
+use quorate_kms::KeyUseError;
+use quorate_wire::framework::ApiCallError;
+use quorate_wire::model::OperationEnum;
 
 use crate::api::model::Op;
 
-pub(super) fn of_decryption(error: KeyError) -> ApiCallError {
+pub(super) fn of_decryption(error: KeyUseError) -> ApiCallError {
     of_key("DecryptionFailure", "decrypt", error)
 }
 
-pub(super) fn of_encryption(error: KeyError) -> ApiCallError {
+pub(super) fn of_encryption(error: KeyUseError) -> ApiCallError {
     of_key("EncryptionFailure", "encrypt", error)
 }
 
-fn of_key(code: &'static str, verb: &str, error: KeyError) -> ApiCallError {
+fn of_key(code: &'static str, verb: &str, error: KeyUseError) -> ApiCallError {
     match error {
-        KeyError::Locked(lock) => ApiCallError::coded(
+        KeyUseError::Locked(lock) => ApiCallError::coded(
             code,
             format!("Secrets Manager can't {verb} the secret value: {lock}"),
         ),
-        KeyError::Catalog(error) => error.into(),
+        KeyUseError::Catalog(error) => error.into(),
     }
 }
 

@@ -1,18 +1,18 @@
 //! `ListSecrets`.
 
-use quorate_wire::frame::{ApiCallError, Pager, by_position};
+use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position};
 use serde_json::{Value, json};
 
 use quorate_wire::client::{text, texts};
 
 use super::UserSecret;
 use super::service::SecretsRequest;
-use crate::managed::MasterUserSecret;
+use crate::master_user_secret::MasterUserSecret;
 
 impl SecretsRequest<'_> {
     /// The request's pagination. Without `MaxResults` there is one page.
-    pub(super) fn pager(&self) -> Result<Pager, ApiCallError> {
-        Pager::new(
+    pub(super) fn pager(&self) -> Result<TokenPageRequest, ApiCallError> {
+        TokenPageRequest::new(
             self.input.max_results.within(1..=100)?.unwrap_or(u64::MAX),
             &self.input.next_token,
         )

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_wire::frame::{ApiCallError, Reply, by_position, date, require};
+use quorate_wire::framework::{ApiCallError, OperationResult, by_position, date, require};
 use serde_json::{Map, Value, json};
 
 use quorate_base::{Arn, UnixMillis};
@@ -12,9 +12,9 @@ use quorate_kms::require_usable;
 use super::errors;
 use super::service::{CURRENT, PREVIOUS, SecretsRequest};
 use crate::api::model::Op;
-use crate::databases::OwningDatabase;
-use crate::managed::{MasterUserSecret, SecretVersion, name_of};
-use crate::schedule::RotationSchedule;
+use crate::master_user_secret::{MasterPasswordVersion, MasterUserSecret, name_of};
+use crate::owning_databases::OwningDatabase;
+use crate::rotation_schedule::RotationSchedule;
 
 const PENDING: &str = "AWSPENDING";
 /// For so long after a rotation, readers wait for the new password rather than get one that is about to stop working.
@@ -22,7 +22,7 @@ const ROTATION_WAIT_MS: u64 = 5_000;
 const POLL_PAUSE: Duration = Duration::from_millis(20);
 
 impl SecretsRequest<'_> {
-    pub(super) async fn answer_managed(&self, operation: Op) -> Reply {
+    pub(super) async fn answer_managed(&self, operation: Op) -> OperationResult {
         match operation {
             Op::GetSecretValue => self.value().await,
             Op::DescribeSecret => self.describe().await,
@@ -39,7 +39,7 @@ impl SecretsRequest<'_> {
         Ok(self.service.databases.find(self.catalog.view(), secret)?)
     }
 
-    async fn change_tags(&self) -> Reply {
+    async fn change_tags(&self) -> OperationResult {
         let stored = self.secret().await?;
         let mut record = stored.record.clone();
         let inherited = self.database(&stored.id)?.map(|database| database.tags);
@@ -241,7 +241,7 @@ impl SecretsRequest<'_> {
 fn versions(
     secret: &MasterUserSecret,
     is_pending: bool,
-) -> impl Iterator<Item = (&'static str, &SecretVersion)> {
+) -> impl Iterator<Item = (&'static str, &MasterPasswordVersion)> {
     let stages = if is_pending {
         [PENDING, CURRENT]
     } else {

@@ -20,34 +20,34 @@ quorate_wire::operations! {
     GetSecretValue: SensitiveRead [SecretId VersionId VersionStage] [];
 }
 
-use quorate_wire::frame::Member;
+use quorate_wire::framework::TrackedParameter;
 
 #[rustfmt::skip]
 pub struct Input {
-    pub(crate) client_request_token: Member<String>,
-    pub(crate) description: Member<String>,
-    pub(crate) filters: Member<Vec<serde_json::Value>>,
-    pub(crate) force_delete_without_recovery: Member<bool>,
-    pub(crate) include_planned_deletion: Member<bool>,
-    pub(crate) kms_key_id: Member<String>,
-    pub(crate) max_results: Member<i64>,
-    pub(crate) move_to_version_id: Member<String>,
-    pub(crate) name: Member<String>,
-    pub(crate) next_token: Member<String>,
-    pub(crate) recovery_window_in_days: Member<i64>,
-    pub(crate) remove_from_version_id: Member<String>,
-    pub(crate) rotate_immediately: Member<bool>,
-    pub(crate) rotation_rules: Member<serde_json::Value>,
-    pub(crate) secret_binary: Member<String>,
-    pub(crate) secret_id: Member<String>,
-    pub(crate) secret_string: Member<String>,
-    pub(crate) sort_by: Member<String>,
-    pub(crate) sort_order: Member<String>,
-    pub(crate) tag_keys: Member<Vec<String>>,
-    pub(crate) tags: Member<quorate_wire::frame::TagList>,
-    pub(crate) version_id: Member<String>,
-    pub(crate) version_stage: Member<String>,
-    pub(crate) version_stages: Member<Vec<String>>,
+    pub(crate) client_request_token: TrackedParameter<String>,
+    pub(crate) description: TrackedParameter<String>,
+    pub(crate) filters: TrackedParameter<Vec<serde_json::Value>>,
+    pub(crate) force_delete_without_recovery: TrackedParameter<bool>,
+    pub(crate) include_planned_deletion: TrackedParameter<bool>,
+    pub(crate) kms_key_id: TrackedParameter<String>,
+    pub(crate) max_results: TrackedParameter<i64>,
+    pub(crate) move_to_version_id: TrackedParameter<String>,
+    pub(crate) name: TrackedParameter<String>,
+    pub(crate) next_token: TrackedParameter<String>,
+    pub(crate) recovery_window_in_days: TrackedParameter<i64>,
+    pub(crate) remove_from_version_id: TrackedParameter<String>,
+    pub(crate) rotate_immediately: TrackedParameter<bool>,
+    pub(crate) rotation_rules: TrackedParameter<serde_json::Value>,
+    pub(crate) secret_binary: TrackedParameter<String>,
+    pub(crate) secret_id: TrackedParameter<String>,
+    pub(crate) secret_string: TrackedParameter<String>,
+    pub(crate) sort_by: TrackedParameter<String>,
+    pub(crate) sort_order: TrackedParameter<String>,
+    pub(crate) tag_keys: TrackedParameter<Vec<String>>,
+    pub(crate) tags: TrackedParameter<quorate_wire::framework::TagList>,
+    pub(crate) version_id: TrackedParameter<String>,
+    pub(crate) version_stage: TrackedParameter<String>,
+    pub(crate) version_stages: TrackedParameter<Vec<String>>,
 }
 
 quorate_wire::input! {

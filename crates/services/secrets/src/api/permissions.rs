@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::access::condition_keys;
-use quorate_wire::frame::{ApiCallError, Member};
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::condition_keys;
+use quorate_wire::framework::{ApiCallError, TrackedParameter};
+use quorate_wire::model::OperationEnum;
 use serde_json::{Value, json};
 
 use quorate_kms::CallingService;
-use quorate_wire::access::{AllowRequirement, RequiredPermission};
+use quorate_wire::call_permissions::{ExplicitAllowRequirement, RequiredPermission};
 use quorate_wire::client::text;
 
 use super::service::{CURRENT, SecretsRequest};
@@ -25,7 +25,7 @@ impl SecretsRequest<'_> {
     /// The description of the secret that the call is authorized on. A secret that does not exist gets question marks for the
     /// random suffix of its ARN.
     async fn authorized_entry(&self, operation: Op) -> Result<Value, ApiCallError> {
-        let absent = |member: &Member<String>| {
+        let absent = |member: &TrackedParameter<String>| {
             let name = member.text().unwrap_or_default();
             json!({ "ARN": if name.starts_with("arn:") { name.to_owned() } else { self.arn(&format!("{name}-??????")) } })
         };
@@ -79,7 +79,7 @@ impl SecretsRequest<'_> {
             && self.input.kms_key_id.get().is_none()
         {
             for need in present.iter_mut().filter(|it| it.action == "kms:Decrypt") {
-                need.demand = AllowRequirement::NoDeny;
+                need.demand = ExplicitAllowRequirement::NoDeny;
             }
         }
         Ok([

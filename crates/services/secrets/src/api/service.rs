@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 
 use http::StatusCode;
-use quorate_wire::access::RequiredPermission;
+use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{
-    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall, Reply,
-    TagChange,
+use quorate_wire::framework::{
+    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
+    ParsedOperationCall, ServiceProtocol, TagChange,
 };
 
 use quorate_base::RegionName;
 use quorate_control::{Catalog, retry};
-use quorate_wire::service::{LocalOrUpstream, VerifiedCall};
+use quorate_wire::service::{AuthenticatedApiCall, CallHandlingSide};
 
 use super::UserSecret;
 use crate::api::model::{Input, Op};
-use crate::databases::DatabaseLookup;
-use crate::managed::arn;
+use crate::master_user_secret::arn;
+use crate::owning_databases::OwningDatabaseHook;
 
 pub(super) const CURRENT: &str = "AWSCURRENT";
 pub(super) const PREVIOUS: &str = "AWSPREVIOUS";
@@ -25,14 +25,14 @@ pub(super) const PREVIOUS: &str = "AWSPREVIOUS";
 /// Secrets Manager, in all regions that this gateway serves.
 pub struct SecretsService {
     regions: BTreeMap<RegionName, Catalog>,
-    pub(super) databases: &'static dyn DatabaseLookup,
+    pub(super) databases: &'static dyn OwningDatabaseHook,
     pub(super) is_forwarded: bool,
 }
 
 /// The context of one Secrets Manager call to one region.
 pub(super) struct SecretsRequest<'a> {
     pub(super) service: &'a SecretsService,
-    pub(super) call: &'a VerifiedCall,
+    pub(super) call: &'a AuthenticatedApiCall,
     pub(super) catalog: &'a Catalog,
     pub(super) input: &'a Input,
 }
@@ -46,7 +46,7 @@ impl SecretsRequest<'_> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    async fn dispatch(&self, operation: Op) -> Reply {
+    async fn dispatch(&self, operation: Op) -> OperationResult {
         match (operation, self.own()?) {
             (Op::CreateSecret, _) => self.create().await,
             (Op::ListSecrets, _) => self.list(),
@@ -60,7 +60,7 @@ impl SecretsService {
     /// Creates the service. `is_forwarded` says whether another endpoint has the secrets that these regions lack.
     pub fn new(
         regions: impl IntoIterator<Item = (RegionName, Catalog)>,
-        databases: &'static dyn DatabaseLookup,
+        databases: &'static dyn OwningDatabaseHook,
         is_forwarded: bool,
     ) -> SecretsService {
         SecretsService {
@@ -72,7 +72,7 @@ impl SecretsService {
 
     fn read<'a>(
         &'a self,
-        parsed: &'a ParsedCall<'a, Self>,
+        parsed: &'a ParsedOperationCall<'a, Self>,
     ) -> Result<SecretsRequest<'a>, ApiCallError> {
         let call = parsed.call;
         let unserved = || {
@@ -92,7 +92,7 @@ impl SecretsService {
     /// Reads a parsed call, after bringing the catalog view up to date.
     async fn read_fresh<'a>(
         &'a self,
-        parsed: &'a ParsedCall<'a, Self>,
+        parsed: &'a ParsedOperationCall<'a, Self>,
     ) -> Result<SecretsRequest<'a>, ApiCallError> {
         let request = self.read(parsed)?;
         request.catalog.read::<UserSecret>("").await?;
@@ -102,10 +102,10 @@ impl SecretsService {
 
 quorate_wire::into_service!(SecretsService);
 
-impl FrameworkApi for SecretsService {
+impl FrameworkServiceSpec for SecretsService {
     const SIGNING_NAME: &'static str = "secretsmanager";
     const TARGET: Option<&'static str> = Some("secretsmanager.");
-    const FORMAT: ApiFormat = ApiFormat::Json11;
+    const FORMAT: ServiceProtocol = ServiceProtocol::Json11;
     const CODES: ErrorCodeTable = ErrorCodeTable {
         unreadable: bad("SerializationException"),
         bad_token: bad("InvalidNextTokenException"),
@@ -116,7 +116,7 @@ impl FrameworkApi for SecretsService {
     type Op = Op;
     type Input = Input;
 
-    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
         let input = &parsed.input;
         let name = input.secret_id.text().and_then(|id| id.rsplit(':').next());
         // Secrets created here before Secrets Manager was forwarded to another endpoint are still served here.
@@ -125,27 +125,27 @@ impl FrameworkApi for SecretsService {
             Ok(Some(_))
         );
         if is_own || name.is_some_and(|name| name.starts_with("rds!")) {
-            LocalOrUpstream::Here
+            CallHandlingSide::Here
         } else if parsed.operation == Op::ListSecrets
             && input.next_token.get().is_none()
             && input.filters.items().is_empty()
         {
-            LocalOrUpstream::Both("SecretList")
+            CallHandlingSide::Both("SecretList")
         } else {
-            LocalOrUpstream::There
+            CallHandlingSide::There
         }
     }
 
     async fn permissions(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read_fresh(parsed).await?.needs(parsed.operation).await
     }
 
     async fn perform(
         &self,
-        parsed: &ParsedCall<'_, Self>,
+        parsed: &ParsedOperationCall<'_, Self>,
     ) -> Result<OperationOutput, ApiCallError> {
         retry(|| async {
             self.read_fresh(parsed)

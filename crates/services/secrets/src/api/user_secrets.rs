@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::{ApiCallError, by_position, date, require};
+use quorate_wire::framework::{ApiCallError, by_position, date, require};
 use rand::distr::{Alphanumeric, SampleString};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use quorate_kms::{bind, require_usable};
 use super::errors;
 use super::service::{CURRENT, PREVIOUS, SecretsRequest};
 use crate::api::model::Op;
-use crate::managed::SecretVersion;
+use crate::master_user_secret::MasterPasswordVersion;
 
 /// The most secrets in a region. Every process of a region holds a copy of the catalog.
 const SECRETS_MAX: usize = 1_000;
@@ -238,7 +238,7 @@ impl SecretsRequest<'_> {
             .input
             .client_request_token
             .cloned()
-            .unwrap_or_else(|| SecretVersion::random().id);
+            .unwrap_or_else(|| MasterPasswordVersion::random().id);
         match secret.versions.get(&id) {
             Some(known) if known.value == value => {}
             Some(_) => {
@@ -361,6 +361,6 @@ fn settled(secret: &mut UserSecret) -> Result<&UserSecret, ApiCallError> {
 pub fn tables() -> [String; 2] {
     [
         quorate_control::key_of::<UserSecret>(""),
-        quorate_control::key_of::<crate::managed::MasterUserSecret>(""),
+        quorate_control::key_of::<crate::master_user_secret::MasterUserSecret>(""),
     ]
 }

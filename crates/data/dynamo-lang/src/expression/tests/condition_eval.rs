@@ -51,7 +51,7 @@ fn holds(text: &str) -> bool {
     ];
     let names = [("#dot", "a.b"), ("#m", "m")];
     let mut placeholders = with(&names, &values);
-    Condition::parse(ConditionKind::Condition, text, &mut placeholders)
+    Condition::parse(ConditionParameterKind::Condition, text, &mut placeholders)
         .expect(text)
         .eval(Some(&sample()))
 }
@@ -225,7 +225,8 @@ fn without_an_item_there_are_no_attributes() {
         (":s = :s", true),
         ("size(:s) = :one", true),
     ] {
-        let condition = Condition::parse(ConditionKind::Condition, text, &mut usual()).unwrap();
+        let condition =
+            Condition::parse(ConditionParameterKind::Condition, text, &mut usual()).unwrap();
         assert_eq!(condition.eval(None), expected, "{text}");
     }
 }
@@ -234,7 +235,12 @@ fn without_an_item_there_are_no_attributes() {
 fn size_of_text_is_counted_as_java_does() {
     let condition = |size: &str| {
         let mut placeholders = with(&[], &[(":n", n(size))]);
-        Condition::parse(ConditionKind::Filter, "size(a) = :n", &mut placeholders).unwrap()
+        Condition::parse(
+            ConditionParameterKind::Filter,
+            "size(a) = :n",
+            &mut placeholders,
+        )
+        .unwrap()
     };
     assert!(condition("2").eval(Some(&item([("a", s("éß"))]))));
     assert!(condition("2").eval(Some(&item([("a", s("😀"))]))));
@@ -243,7 +249,8 @@ fn size_of_text_is_counted_as_java_does() {
 #[test]
 fn strings_are_ordered_by_their_bytes() {
     let mut placeholders = with(&[], &[(":v", s("z"))]);
-    let condition = Condition::parse(ConditionKind::Filter, "a > :v", &mut placeholders).unwrap();
+    let condition =
+        Condition::parse(ConditionParameterKind::Filter, "a > :v", &mut placeholders).unwrap();
     assert!(condition.eval(Some(&item([("a", s("¿"))]))));
     assert!(!condition.eval(Some(&item([("a", s("Z"))]))));
 }
@@ -251,7 +258,7 @@ fn strings_are_ordered_by_their_bytes() {
 #[test]
 fn all_paths_are_reported() {
     let text = "a = b.c AND d IN (e, :s) AND size(f) BETWEEN g AND h OR NOT contains(#n, i) AND attribute_exists(j)";
-    let condition = Condition::parse(ConditionKind::Filter, text, &mut usual()).unwrap();
+    let condition = Condition::parse(ConditionParameterKind::Filter, text, &mut usual()).unwrap();
     let names: Vec<&str> = condition
         .attributes()
         .map(|p| p.attribute.as_str())
@@ -261,8 +268,12 @@ fn all_paths_are_reported() {
 
 #[test]
 fn keys_are_refused_in_filters_and_as_documents() {
-    let filter =
-        Condition::parse(ConditionKind::Filter, "a = :s AND b.c = :n", &mut usual()).unwrap();
+    let filter = Condition::parse(
+        ConditionParameterKind::Filter,
+        "a = :s AND b.c = :n",
+        &mut usual(),
+    )
+    .unwrap();
     let refusal = |keys: &[&str]| {
         filter
             .check_filter_keys("Filter Expression", keys)
@@ -291,7 +302,7 @@ fn keys_are_refused_in_filters_and_as_documents() {
 #[test]
 fn a_condition_survives_being_sent() {
     let text = "NOT (a = :s AND #n IN (:n, :m)) OR attribute_type(l[1].k, :type)";
-    let condition = Condition::parse(ConditionKind::Filter, text, &mut usual()).unwrap();
+    let condition = Condition::parse(ConditionParameterKind::Filter, text, &mut usual()).unwrap();
     let bytes = postcard::to_vec(&condition).unwrap();
     assert_eq!(
         postcard::from_bytes::<Condition>(&bytes).unwrap(),

@@ -3,7 +3,7 @@
 use super::*;
 
 fn refusal(text: &str) -> String {
-    match Condition::parse(ConditionKind::Condition, text, &mut usual()) {
+    match Condition::parse(ConditionParameterKind::Condition, text, &mut usual()) {
         Ok(_) => format!("accepted: {text}"),
         Err(error) => error
             .message
@@ -14,14 +14,14 @@ fn refusal(text: &str) -> String {
 }
 
 fn accepted(text: &str) {
-    Condition::parse(ConditionKind::Condition, text, &mut usual()).expect(text);
+    Condition::parse(ConditionParameterKind::Condition, text, &mut usual()).expect(text);
 }
 
 #[test]
 fn the_message_names_the_parameter() {
     for (kind, name) in [
-        (ConditionKind::Condition, "ConditionExpression"),
-        (ConditionKind::Filter, "FilterExpression"),
+        (ConditionParameterKind::Condition, "ConditionExpression"),
+        (ConditionParameterKind::Filter, "FilterExpression"),
     ] {
         let error = Condition::parse(kind, "", &mut usual()).unwrap_err();
         let expected = format!("Invalid {name}: The expression can not be empty;");
@@ -344,7 +344,7 @@ fn bounds_are_of_one_type_and_in_order() {
     let bounds = |low: AttributeValue, high: AttributeValue| {
         let mut placeholders = with(&[], &[(":l", low), (":h", high)]);
         let text = "a BETWEEN :l AND :h";
-        Condition::parse(ConditionKind::Filter, text, &mut placeholders)
+        Condition::parse(ConditionParameterKind::Filter, text, &mut placeholders)
             .map(|_| ())
             .map_err(|error| error.message)
     };

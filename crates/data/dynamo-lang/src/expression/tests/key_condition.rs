@@ -19,7 +19,7 @@ fn simple(text: &str) -> Result<KeyCondition, String> {
 
 #[test]
 fn hash_and_range_are_distinguished() {
-    use SortCondition::*;
+    use SortKeyCondition::*;
     for (text, range) in [
         ("a = :s", None),
         (":s = a", None),
@@ -67,7 +67,7 @@ fn keys_of_several_attributes_are_bound_from_the_left() {
     );
     assert_eq!(
         found.range,
-        Some(("d".to_owned(), SortCondition::Gt(n("1"))))
+        Some(("d".to_owned(), SortKeyCondition::Gt(n("1"))))
     );
     let refused = |text: &str| parse(text, &["h"], &["b", "c", "d"]).unwrap_err();
     assert_eq!(

@@ -9,9 +9,9 @@ mod placeholders;
 mod projection;
 mod update_eval;
 mod update_messages;
-pub(crate) mod values;
+pub(crate) mod value_builders;
 
 use super::*;
 use crate::{AttributeValue, Item, Number};
 use std::collections::BTreeMap;
-use values::*;
+use value_builders::*;

@@ -154,7 +154,7 @@ proptest! {
         }
         let mut placeholders = Placeholders::new(None, Some(placeholders)).unwrap();
         // Skip conditions that are rejected for an invalid constant. The tests of error messages cover those.
-        if let Ok(condition) = Condition::parse(ConditionKind::Filter, &text, &mut placeholders) {
+        if let Ok(condition) = Condition::parse(ConditionParameterKind::Filter, &text, &mut placeholders) {
             let mut all = attributes.clone();
             all.extend(constants.clone());
             prop_assert_eq!(condition.eval(Some(&attributes)), model.holds(&all), "{}", text);

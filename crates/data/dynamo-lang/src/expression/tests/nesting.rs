@@ -11,7 +11,8 @@ fn on_a_small_stack(work: impl FnOnce() + Send) {
 }
 
 fn parse(text: &str) -> Result<Condition, String> {
-    Condition::parse(ConditionKind::Condition, text, &mut usual()).map_err(|error| error.message)
+    Condition::parse(ConditionParameterKind::Condition, text, &mut usual())
+        .map_err(|error| error.message)
 }
 
 #[test]

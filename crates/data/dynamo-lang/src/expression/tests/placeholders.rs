@@ -66,7 +66,12 @@ fn all_must_be_used_in_some_expression_of_the_request() {
         &[(":v", n("1")), (":w", n("2"))],
     );
     let unused = |p: &Placeholders| p.all_used().unwrap_err().message;
-    Condition::parse(ConditionKind::Condition, "#a = :v", &mut placeholders).unwrap();
+    Condition::parse(
+        ConditionParameterKind::Condition,
+        "#a = :v",
+        &mut placeholders,
+    )
+    .unwrap();
     assert_eq!(
         unused(&placeholders),
         "Value provided in ExpressionAttributeNames unused in expressions: keys: {#b, #c}"

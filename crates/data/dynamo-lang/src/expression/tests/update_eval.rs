@@ -32,7 +32,7 @@ fn placeholders() -> Placeholders {
     )
 }
 
-fn update(text: &str, old: Option<&Item>) -> Result<UpdatedItem, String> {
+fn update(text: &str, old: Option<&Item>) -> Result<UpdateExpressionResult, String> {
     ParsedUpdate::parse(text, &mut placeholders())
         .expect(text)
         .apply(old, &item([("pk", s("1"))]))

@@ -1,7 +1,7 @@
 //! How WHERE clauses are split by keys.
 
 use super::*;
-use crate::{Condition, SortCondition};
+use crate::{Condition, SortKeyCondition};
 
 fn plan(condition: &str, hash: &[&str], range: &[&str]) -> Result<KeyAccessPlan, String> {
     let names = |list: &[&str]| list.iter().map(|&name| name.to_owned()).collect::<Vec<_>>();
@@ -51,7 +51,7 @@ fn what_is_left_still_means_the_same() {
 
 #[test]
 fn partitions_are_found() {
-    use SortCondition::*;
+    use SortKeyCondition::*;
     for (condition, range, left) in [
         ("pk = 1", None, 0),
         ("pk = 1 AND a = 2", None, 1),

@@ -6,7 +6,7 @@ mod semantics;
 
 use super::*;
 use crate::Item;
-use crate::expression::values::*;
+use crate::expression::value_builders::*;
 
 fn parse(text: &str) -> PartiqlStatement {
     PartiqlStatement::parse(text, &[]).expect(text)

@@ -1,7 +1,7 @@
 //! Tests of the semantics of PartiQL's conditions, columns, items and updates.
 
 use super::*;
-use crate::{AttributeValue, UpdatedItem};
+use crate::{AttributeValue, UpdateExpressionResult};
 
 fn holds(condition: &str) -> bool {
     select(&format!("SELECT * FROM t WHERE {condition}"))
@@ -155,7 +155,7 @@ fn inserts_have_an_item() {
     assert_eq!(insert.item, expected);
 }
 
-fn updated(clauses: &str) -> Result<UpdatedItem, String> {
+fn updated(clauses: &str) -> Result<UpdateExpressionResult, String> {
     let text = format!("UPDATE t {clauses} WHERE pk = '1' RETURNING ALL NEW *");
     match PartiqlStatement::parse(&text, &[]).map_err(|error| error.message)? {
         PartiqlStatement::Update(update) => {

@@ -1,6 +1,6 @@
 //! Tests of a new writer's recovery of a volume, with in-memory segments.
 
-use super::super::messages::{AppendMessage, DurablePoint};
+use super::super::messages::{AnnouncedDurablePoint, AppendMessage};
 use super::super::{PageChange, PageId, RedoRecord, SegmentStateMachine};
 use super::*;
 
@@ -52,7 +52,7 @@ fn write(
     for copy in copies {
         let message = AppendMessage {
             epochs: writer.epochs(index).unwrap(),
-            complete: DurablePoint::default(),
+            complete: AnnouncedDurablePoint::default(),
             records: vec![record.clone()],
         };
         let segment = &mut segments[*copy as usize];
@@ -84,7 +84,7 @@ fn new_writer_keeps_what_was_acknowledged_and_cuts_at_the_last_consistency_point
     assert_eq!(history.last().unwrap().at, kept);
     let stale = AppendMessage {
         epochs: first.epochs(GROUP).unwrap(),
-        complete: DurablePoint::default(),
+        complete: AnnouncedDurablePoint::default(),
         records: Vec::new(),
     };
     for segment in &mut segments[2..] {
@@ -102,7 +102,7 @@ fn the_cut_waits_for_the_only_zone_that_kept_a_write() {
     let kept = write(&mut first, &mut segments, &[0, 1, 4, 5], true);
     segments[..2].clone_from_slice(&older);
     let mut second = open(2, &mut segments, &[2, 3]);
-    let epochs = WriterEpochs {
+    let epochs = WriterRequestEpochs {
         epoch: VolumeEpoch(2),
         membership: GroupMembership::first().epoch,
     };
@@ -158,8 +158,8 @@ fn a_recovery_that_died_half_way_is_overruled() {
     // truncation.
     let third = open(3, &mut segments, &[0, 1, 2, 3]);
     assert_eq!(third.decided.as_ref().unwrap().last().unwrap().at, tail);
-    let adopt = AdoptTruncations {
-        epochs: WriterEpochs {
+    let adopt = AdoptTruncationsMessage {
+        epochs: WriterRequestEpochs {
             epoch: VolumeEpoch(3),
             membership: GroupMembership::first().epoch,
         },
@@ -183,7 +183,7 @@ fn a_writer_that_was_replaced_gets_no_quorum_of_copies_put_in_since() {
         membership = membership.begin_replacement(suspect, copy).unwrap();
         second.change_membership(GROUP, membership.clone());
         if !second.is_filled(GROUP) {
-            let adopt = AdoptTruncations {
+            let adopt = AdoptTruncationsMessage {
                 epochs: second.epochs(GROUP).unwrap(),
                 history: second.history().clone(),
                 tail: second.complete(GROUP).tail,
@@ -199,14 +199,14 @@ fn a_writer_that_was_replaced_gets_no_quorum_of_copies_put_in_since() {
     let (_, header) = first.allocate(PageId(0), true).unwrap();
     for copy in [2, 3, 6, 7] {
         let epochs = first.epochs(GROUP).unwrap();
-        let adopt = AdoptTruncations {
+        let adopt = AdoptTruncationsMessage {
             epochs,
             history: first.history().clone(),
             tail: Lsn(0),
         };
         let message = AppendMessage {
             epochs,
-            complete: DurablePoint::default(),
+            complete: AnnouncedDurablePoint::default(),
             records: vec![RedoRecord {
                 header,
                 page: PageId(0),

@@ -9,7 +9,7 @@ fn writer(groups: u32) -> WriterStateMachine {
         at: Lsn(0),
         start: Lsn(1),
     });
-    let group = RecoveredGroup {
+    let group = RecoveredProtectionGroup {
         membership: GroupMembership::first(),
         tail: Lsn(0),
         reached: BTreeMap::new(),

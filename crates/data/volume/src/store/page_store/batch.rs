@@ -5,14 +5,14 @@ use std::sync::PoisonError;
 
 use fjall::OwnedWriteBatch;
 
-use super::files::{PageFiles, PageToAppend};
+use super::files::{PageFileAppender, PageToAppend};
 use super::index::PageStore;
 use super::index_rows::{
     FILE_USAGE, PageIndexValue, PageVersionKey, checksummed_address, checksummed_value,
     numbered_key, version_key,
 };
 use crate::protocol::{Lsn, Lz4Bytes, PageId};
-use crate::store::error::StoreError;
+use crate::store::error::SegmentStoreError;
 
 pub(in crate::store) struct PageStoreBatch {
     /// The index rows other than page versions.
@@ -41,15 +41,15 @@ impl PageStore {
         }
     }
 
-    pub(in crate::store) fn commit(&self, batch: PageStoreBatch) -> Result<(), StoreError> {
+    pub(in crate::store) fn commit(&self, batch: PageStoreBatch) -> Result<(), SegmentStoreError> {
         self.commit_to(&mut self.files(), batch)
     }
 
     pub(super) fn commit_to(
         &self,
-        files: &mut PageFiles,
+        files: &mut PageFileAppender,
         batch: PageStoreBatch,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), SegmentStoreError> {
         let PageStoreBatch { mut rows, versions } = batch;
         let mut pages = Vec::new();
         let mut replaced = Vec::new();

@@ -102,16 +102,16 @@ pub(super) struct PageFileUsage {
 
 /// The folder of page files. It keeps none open for reading: a node may have many thousands.
 #[derive(Clone)]
-pub(super) struct PageFolder {
+pub(super) struct PageFileFolder {
     pub(super) path: PathBuf,
     cipher: Cipher,
 }
 
-impl PageFolder {
-    pub(super) fn open(folder: &Path, cipher: Cipher) -> io::Result<PageFolder> {
+impl PageFileFolder {
+    pub(super) fn open(folder: &Path, cipher: Cipher) -> io::Result<PageFileFolder> {
         fs::create_dir_all(folder)?;
         File::open(folder.join(".."))?.sync_all()?;
-        Ok(PageFolder {
+        Ok(PageFileFolder {
             path: folder.to_owned(),
             cipher,
         })
@@ -170,20 +170,20 @@ impl PageFolder {
 }
 
 /// Appends pages to the page files, and tracks each file's live data.
-pub(super) struct PageFiles {
-    folder: PageFolder,
+pub(super) struct PageFileAppender {
+    folder: PageFileFolder,
     file_bytes_max: u64,
     pub(super) usage: BTreeMap<u32, PageFileUsage>,
     next_number: u32,
     newest: Option<(u32, File)>,
 }
 
-impl PageFiles {
+impl PageFileAppender {
     pub(super) fn open(
-        folder: PageFolder,
+        folder: PageFileFolder,
         file_bytes_max: u64,
         live: Vec<(u32, LivePageBytes)>,
-    ) -> io::Result<PageFiles> {
+    ) -> io::Result<PageFileAppender> {
         let mut usage: BTreeMap<u32, PageFileUsage> = BTreeMap::new();
         for (number, live) in live {
             usage.entry(number).or_default().live = live;
@@ -196,7 +196,7 @@ impl PageFiles {
                 usage.entry(number).or_default().file_bytes = entry.metadata()?.len();
             }
         }
-        Ok(PageFiles {
+        Ok(PageFileAppender {
             next_number: usage.last_key_value().map_or(0, |(last, _)| last + 1),
             folder,
             file_bytes_max,

@@ -8,18 +8,18 @@ use bytes::{Bytes, BytesMut};
 use fjall::{Keyspace, KeyspaceCreateOptions, Readable, Snapshot};
 use serde::{Deserialize, Serialize};
 
-use quorate_journal::Database;
+use quorate_journal::SyncedDatabase;
 
 use super::batch::PageStoreBatch;
-use super::files::{LivePageBytes, PageFiles, PageFolder};
+use super::files::{LivePageBytes, PageFileAppender, PageFileFolder};
 use super::index_rows::{
-    FILE_USAGE, LAYER, LAYERS, META, MIGRATED, PageIndexValue, PageVersion, PageVersionKey,
-    SUPERSEDED, VERSION, checksummed_value, number_at, number_of, numbered_key, open_value,
+    FILE_USAGE, LAYER, LAYERS, META, MIGRATED, PageIndexValue, PageVersionKey, SUPERSEDED,
+    StoredPageVersion, VERSION, checksummed_value, number_at, number_of, numbered_key, open_value,
     read_version, superseded_key, version_key,
 };
 use crate::protocol::{Lsn, PageId, SegmentId};
 use crate::store::cow_layers::CowLayerStack;
-use crate::store::error::StoreError;
+use crate::store::error::SegmentStoreError;
 use crate::store::options::SegmentStoreOptions;
 use crate::store::readable_lsns::ReadableLsns;
 
@@ -60,10 +60,10 @@ pub(in crate::store) struct VersionGcResult {
 }
 
 pub(in crate::store) struct PageStore {
-    pub(super) db: Database,
+    pub(super) db: SyncedDatabase,
     pub(super) rows: Keyspace,
-    pub(super) folder: PageFolder,
-    files: Mutex<PageFiles>,
+    pub(super) folder: PageFileFolder,
+    files: Mutex<PageFileAppender>,
     /// Write-locked while a write batch is applied to the page index, so that no read snapshot of the index sees half a batch.
     pub(super) applying: RwLock<()>,
     /// The cursor of the migration to storage format 2: the last page version known to be converted; none once all are. Locked
@@ -76,8 +76,8 @@ impl PageStore {
     pub(in crate::store) fn open(
         folder: &Path,
         options: &SegmentStoreOptions,
-    ) -> Result<PageStore, StoreError> {
-        let db = Database::open(&folder.join("pages"), |builder| {
+    ) -> Result<PageStore, SegmentStoreError> {
+        let db = SyncedDatabase::open(&folder.join("pages"), |builder| {
             builder
                 .manual_journal_persist(true)
                 .cache_size(options.page_cache_bytes)
@@ -92,8 +92,8 @@ impl PageStore {
                 open_value(&key, &value)?.and_then(|bytes| postcard::from_bytes(bytes).ok());
             live.push((number_of(&key), count.unwrap_or(LivePageBytes::UNKNOWN)));
         }
-        let folder = PageFolder::open(&folder.join("page-files"), options.cipher.clone())?;
-        let files = PageFiles::open(folder.clone(), options.page_file_bytes, live)?;
+        let folder = PageFileFolder::open(&folder.join("page-files"), options.cipher.clone())?;
+        let files = PageFileAppender::open(folder.clone(), options.page_file_bytes, live)?;
         // Detect a page store that must still be migrated from storage format 1. Only that format used fjall's key-value
         // separation.
         let migrates = rows.is_kv_separated() && !rows.contains_key([MIGRATED])?;
@@ -114,13 +114,23 @@ impl PageStore {
     }
 
     /// Takes the lock for changing page versions.
-    pub(super) fn files(&self) -> MutexGuard<'_, PageFiles> {
+    pub(super) fn files(&self) -> MutexGuard<'_, PageFileAppender> {
         self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn version(&self, key: PageVersionKey) -> Result<Option<PageVersion>, StoreError> {
-        let value = self.rows.get(key).map_err(StoreError::from).transpose();
-        or_damaged(key, value.map(|value| PageVersion::decode(key, &value?)))
+    pub(super) fn version(
+        &self,
+        key: PageVersionKey,
+    ) -> Result<Option<StoredPageVersion>, SegmentStoreError> {
+        let value = self
+            .rows
+            .get(key)
+            .map_err(SegmentStoreError::from)
+            .transpose();
+        or_damaged(
+            key,
+            value.map(|value| StoredPageVersion::decode(key, &value?)),
+        )
     }
 
     /// Reads a page version's bytes, without trailing zeros. Fails with `BadPage` if they are corrupt, and `TooOld` if the version
@@ -128,8 +138,8 @@ impl PageStore {
     pub(in crate::store) fn content(
         &self,
         segment: &SegmentId,
-        version: &PageVersion,
-    ) -> Result<Bytes, StoreError> {
+        version: &StoredPageVersion,
+    ) -> Result<Bytes, SegmentStoreError> {
         let bytes = match &version.stored {
             PageIndexValue::Inline(bytes) => Some(bytes.clone()),
             PageIndexValue::Damaged => None,
@@ -139,7 +149,7 @@ impl PageStore {
                     Some(same) if same == *version => None,
                     Some(moved) => return self.content(segment, &moved),
                     None => {
-                        return Err(StoreError::TooOld {
+                        return Err(SegmentStoreError::TooOld {
                             at: version.lsn,
                             oldest: version.lsn.next(),
                         });
@@ -147,7 +157,7 @@ impl PageStore {
                 },
             },
         };
-        bytes.ok_or_else(|| StoreError::BadPage {
+        bytes.ok_or_else(|| SegmentStoreError::BadPage {
             segment: segment.clone(),
             page: version.page,
             version: version.lsn,
@@ -155,14 +165,14 @@ impl PageStore {
     }
 
     /// Syncs the page index's committed batches to disk.
-    pub(in crate::store) fn persist(&self) -> Result<(), StoreError> {
+    pub(in crate::store) fn persist(&self) -> Result<(), SegmentStoreError> {
         Ok(self.db.sync()?)
     }
 
     /// The stored metadata of every segment, by segment number; none where its row is corrupt.
     pub(in crate::store) fn metas(
         &self,
-    ) -> Result<Vec<(u32, Option<SegmentMetadata>)>, StoreError> {
+    ) -> Result<Vec<(u32, Option<SegmentMetadata>)>, SegmentStoreError> {
         let mut metas = Vec::new();
         for row in self.rows.prefix([META]) {
             let (key, value) = row.into_inner()?;
@@ -194,7 +204,7 @@ impl PageStore {
         number: u32,
         page: PageId,
         at: Lsn,
-    ) -> Result<Option<PageVersion>, StoreError> {
+    ) -> Result<Option<StoredPageVersion>, SegmentStoreError> {
         let from = version_key(number, page, at);
         let to = version_key(number, page, Lsn(0));
         or_damaged(
@@ -212,7 +222,7 @@ impl PageStore {
         &self,
         number: u32,
         from: PageId,
-    ) -> impl Iterator<Item = Result<PageVersion, StoreError>> {
+    ) -> impl Iterator<Item = Result<StoredPageVersion, SegmentStoreError>> {
         let from = version_key(number, from, Lsn(u64::MAX));
         let to = version_key(number, PageId(u64::MAX), Lsn(0));
         self.snapshot()
@@ -225,7 +235,7 @@ impl PageStore {
         &self,
         number: u32,
         from: PageId,
-    ) -> impl Iterator<Item = Result<PageId, StoreError>> {
+    ) -> impl Iterator<Item = Result<PageId, SegmentStoreError>> {
         let from = version_key(number, from, Lsn(u64::MAX));
         let to = version_key(number, PageId(u64::MAX), Lsn(0));
         let rows = self.snapshot().range(&self.rows, from..=to);
@@ -255,7 +265,7 @@ impl PageStore {
         from: SupersededVersionKey,
         kept: &ReadableLsns,
         rows_max: usize,
-    ) -> Result<VersionGcResult, StoreError> {
+    ) -> Result<VersionGcResult, SegmentStoreError> {
         let number = number_of(&from.0);
         let to = superseded_key(number, kept.oldest, PageId(u64::MAX), Lsn(u64::MAX));
         let mut removed = VersionGcResult::default();
@@ -302,7 +312,7 @@ impl PageStore {
         page: PageId,
         version: Lsn,
         but: &HashSet<[u8; 21]>,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<bool, SegmentStoreError> {
         let older = version_key(number, page, Lsn(version.0.saturating_sub(1)));
         for row in self.rows.range(older..=version_key(number, page, Lsn(0))) {
             if !but.contains(row.key()?.as_ref()) {
@@ -316,7 +326,7 @@ impl PageStore {
     pub(in crate::store) fn layers_of(
         &self,
         number: u32,
-    ) -> Result<Option<CowLayerStack>, StoreError> {
+    ) -> Result<Option<CowLayerStack>, SegmentStoreError> {
         let key = numbered_key(LAYERS, number);
         let Some(value) = self.rows.get(&key)? else {
             return Ok(Some(CowLayerStack::own(number)));
@@ -346,7 +356,7 @@ impl PageStore {
     }
 
     /// The numbers of all copy-on-write layers, including unused ones.
-    pub(in crate::store) fn layers(&self) -> Result<Vec<u32>, StoreError> {
+    pub(in crate::store) fn layers(&self) -> Result<Vec<u32>, SegmentStoreError> {
         let keys = self.rows.prefix([LAYER]).map(|row| row.key());
         Ok(keys
             .map(|key| Ok(number_of(&key?)))
@@ -354,7 +364,7 @@ impl PageStore {
     }
 
     /// Whether a number is registered as a copy-on-write layer.
-    pub(in crate::store) fn is_layer(&self, number: u32) -> Result<bool, StoreError> {
+    pub(in crate::store) fn is_layer(&self, number: u32) -> Result<bool, SegmentStoreError> {
         Ok(self.rows.contains_key(numbered_key(LAYER, number))?)
     }
 
@@ -368,7 +378,7 @@ impl PageStore {
 
     /// Removes a segment's metadata, and the pages stored under its number, unless they became a copy-on-write layer. Layers
     /// stay.
-    pub(in crate::store) fn remove_segment(&self, number: u32) -> Result<(), StoreError> {
+    pub(in crate::store) fn remove_segment(&self, number: u32) -> Result<(), SegmentStoreError> {
         if !self.is_layer(number)? {
             self.remove_pages(number)?;
         }
@@ -379,12 +389,12 @@ impl PageStore {
     }
 
     /// Removes a copy-on-write layer's pages, and then the layer's own index row.
-    pub(in crate::store) fn remove_layer(&self, layer: u32) -> Result<(), StoreError> {
+    pub(in crate::store) fn remove_layer(&self, layer: u32) -> Result<(), SegmentStoreError> {
         self.remove_pages(layer)?;
         Ok(self.rows.remove(numbered_key(LAYER, layer))?)
     }
 
-    pub(in crate::store) fn remove_pages(&self, number: u32) -> Result<(), StoreError> {
+    pub(in crate::store) fn remove_pages(&self, number: u32) -> Result<(), SegmentStoreError> {
         for kind in [VERSION, SUPERSEDED] {
             let mut rows = self.rows.prefix(numbered_key(kind, number)).peekable();
             while rows.peek().is_some() {
@@ -438,12 +448,12 @@ impl PageStore {
 /// Reports an index row that fails the database's own checksum as a corrupt page version.
 fn or_damaged(
     key: PageVersionKey,
-    found: Option<Result<PageVersion, StoreError>>,
-) -> Result<Option<PageVersion>, StoreError> {
+    found: Option<Result<StoredPageVersion, SegmentStoreError>>,
+) -> Result<Option<StoredPageVersion>, SegmentStoreError> {
     match found {
-        Some(Err(StoreError::Pages(fjall::Error::Storage(
+        Some(Err(SegmentStoreError::Pages(fjall::Error::Storage(
             fjall::LsmError::ChecksumMismatch { .. },
-        )))) => Ok(Some(PageVersion::new(key, PageIndexValue::Damaged))),
+        )))) => Ok(Some(StoredPageVersion::new(key, PageIndexValue::Damaged))),
         found => found.transpose(),
     }
 }

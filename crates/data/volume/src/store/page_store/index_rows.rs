@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::protocol::{Lsn, PageId};
-use crate::store::error::StoreError;
+use crate::store::error::SegmentStoreError;
 
 pub(super) const META: u8 = 0;
 pub(super) const VERSION: u8 = 1;
@@ -59,7 +59,7 @@ pub(super) enum PageIndexValue {
 
 /// A version of a page. `PageStore::content` reads its bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::store) struct PageVersion {
+pub(in crate::store) struct StoredPageVersion {
     pub(in crate::store) page: PageId,
     pub(in crate::store) lsn: Lsn,
     /// The page version's uncompressed length, without trailing zeros.
@@ -68,14 +68,14 @@ pub(in crate::store) struct PageVersion {
     pub(super) stored: PageIndexValue,
 }
 
-impl PageVersion {
-    pub(super) fn new(key: PageVersionKey, stored: PageIndexValue) -> PageVersion {
+impl StoredPageVersion {
+    pub(super) fn new(key: PageVersionKey, stored: PageIndexValue) -> StoredPageVersion {
         let len = match &stored {
             PageIndexValue::Inline(bytes) => bytes.len(),
             PageIndexValue::At(address) => address.plain_bytes,
             PageIndexValue::Damaged => 0,
         };
-        PageVersion {
+        StoredPageVersion {
             page: PageId(number_at(&key, 5)),
             lsn: Lsn(!number_at(&key, 13)),
             len: len as u64,
@@ -84,7 +84,10 @@ impl PageVersion {
         }
     }
 
-    pub(super) fn decode(key: PageVersionKey, value: &[u8]) -> Result<PageVersion, StoreError> {
+    pub(super) fn decode(
+        key: PageVersionKey,
+        value: &[u8],
+    ) -> Result<StoredPageVersion, SegmentStoreError> {
         let stored = match open_value(&key, value)? {
             None => PageIndexValue::Damaged,
             Some(bytes) if value[0] == INLINE_FORMAT => {
@@ -97,7 +100,7 @@ impl PageVersion {
                 })
             }),
         };
-        Ok(PageVersion::new(key, stored))
+        Ok(StoredPageVersion::new(key, stored))
     }
 
     /// Whether the page is known to be all zeros.
@@ -106,9 +109,9 @@ impl PageVersion {
     }
 }
 
-pub(super) fn read_version(row: fjall::Guard) -> Result<PageVersion, StoreError> {
+pub(super) fn read_version(row: fjall::Guard) -> Result<StoredPageVersion, SegmentStoreError> {
     let (key, value) = row.into_inner()?;
-    PageVersion::decode(
+    StoredPageVersion::decode(
         key[..]
             .try_into()
             .expect("keys of one kind have one length"),
@@ -165,7 +168,10 @@ pub(super) fn checksummed_address(key: &[u8], address: PageFileAddress) -> Vec<u
 }
 
 /// Verifies a row's checksum, and returns its content; none if it is corrupt.
-pub(super) fn open_value<'a>(key: &[u8], value: &'a [u8]) -> Result<Option<&'a [u8]>, StoreError> {
+pub(super) fn open_value<'a>(
+    key: &[u8],
+    value: &'a [u8],
+) -> Result<Option<&'a [u8]>, SegmentStoreError> {
     let Some((header, content)) = value.split_at_checked(HEADER_BYTES) else {
         return Ok(None);
     };
@@ -174,7 +180,7 @@ pub(super) fn open_value<'a>(key: &[u8], value: &'a [u8]) -> Result<Option<&'a [
     }
     match header[0] {
         INLINE_FORMAT..=ENCRYPTED_FORMAT => Ok(Some(content)),
-        version => Err(StoreError::Version {
+        version => Err(SegmentStoreError::Version {
             what: "a row of the page store",
             version: u32::from(version),
         }),

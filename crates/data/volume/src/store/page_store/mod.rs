@@ -14,4 +14,4 @@ mod reclaim;
 
 pub(super) use batch::PageStoreBatch;
 pub(super) use index::{PageStore, SegmentMetadata, SupersededVersionKey, with_zeros};
-pub(super) use index_rows::PageVersion;
+pub(super) use index_rows::StoredPageVersion;

@@ -5,13 +5,13 @@
 use std::ops::Bound;
 use std::sync::PoisonError;
 
-use super::files::{PageFileUsage, PageFiles, PageToAppend};
+use super::files::{PageFileAppender, PageFileUsage, PageToAppend};
 use super::index::PageStore;
 use super::index_rows::{
     MIGRATED, PageIndexValue, PageVersionKey, SUPERSEDED, VERSION, checksummed_value, read_version,
 };
 use crate::protocol::Lz4Bytes;
-use crate::store::error::StoreError;
+use crate::store::error::SegmentStoreError;
 
 /// The limit on the page files' total size, as a percentage of the live pages' uncompressed size.
 const SPACE_PERCENT_MAX: u64 = 115;
@@ -24,7 +24,10 @@ const MOVED_ROWS_MAX: usize = 256;
 
 impl PageStore {
     /// Runs one step of space reclamation, and calls `rest` between its batches. False if there was nothing to do.
-    pub(in crate::store) fn reclaim(&self, rest: &mut dyn FnMut()) -> Result<bool, StoreError> {
+    pub(in crate::store) fn reclaim(
+        &self,
+        rest: &mut dyn FnMut(),
+    ) -> Result<bool, SegmentStoreError> {
         let mut migrated_to = self
             .migrated_to
             .lock()
@@ -41,7 +44,7 @@ impl PageStore {
     }
 
     /// Moves some unencrypted pages into encrypted files. False if none is left that can move.
-    pub(in crate::store) fn encrypt_step(&self) -> Result<bool, StoreError> {
+    pub(in crate::store) fn encrypt_step(&self) -> Result<bool, SegmentStoreError> {
         let mut migrated_to = self
             .migrated_to
             .lock()
@@ -56,9 +59,9 @@ impl PageStore {
     }
 
     /// Ends the migration to encryption, by erasing unencrypted pages of format 1 from the index database's files.
-    pub(in crate::store) fn erase_old_pages(&self) -> Result<(), StoreError> {
+    pub(in crate::store) fn erase_old_pages(&self) -> Result<(), SegmentStoreError> {
         if self.files().unencrypted(true)?.is_some() {
-            return Err(StoreError::Refused(
+            return Err(SegmentStoreError::Refused(
                 "a damaged page file cannot be rewritten",
             ));
         }
@@ -71,15 +74,15 @@ impl PageStore {
     }
 
     /// Fails if the disk lacks this many free bytes. Only work that can be postponed checks this.
-    pub(in crate::store) fn check_space(&self, bytes: u64) -> Result<(), StoreError> {
+    pub(in crate::store) fn check_space(&self, bytes: u64) -> Result<(), SegmentStoreError> {
         if quorate_journal::free_bytes(&self.folder.path)? < bytes {
-            return Err(StoreError::Refused("the disk is too full"));
+            return Err(SegmentStoreError::Refused("the disk is too full"));
         }
         Ok(())
     }
 
-    fn empty_file(&self, file: u32, rest: &mut dyn FnMut()) -> Result<(), StoreError> {
-        let is_live = |files: &PageFiles| files.usage[&file].live.stored_bytes > 0;
+    fn empty_file(&self, file: u32, rest: &mut dyn FnMut()) -> Result<(), SegmentStoreError> {
+        let is_live = |files: &PageFileAppender| files.usage[&file].live.stored_bytes > 0;
         if is_live(&self.files()) {
             self.move_live_pages(file, rest)?;
         }
@@ -96,7 +99,7 @@ impl PageStore {
         Ok(files.remove(file)?)
     }
 
-    fn move_live_pages(&self, file: u32, rest: &mut dyn FnMut()) -> Result<(), StoreError> {
+    fn move_live_pages(&self, file: u32, rest: &mut dyn FnMut()) -> Result<(), SegmentStoreError> {
         for entries in self.folder.entries(file)?.chunks(MOVED_ROWS_MAX) {
             rest();
             let mut files = self.files();
@@ -121,7 +124,7 @@ impl PageStore {
 
     /// Moves a batch of format 1's inline pages, after the key `after`, into page files. Returns the last key processed; none at
     /// the end.
-    fn migrate(&self, after: PageVersionKey) -> Result<Option<PageVersionKey>, StoreError> {
+    fn migrate(&self, after: PageVersionKey) -> Result<Option<PageVersionKey>, SegmentStoreError> {
         let mut files = self.files();
         let mut batch = self.batch();
         let from = Bound::Excluded(after.to_vec().max(vec![VERSION]));
@@ -150,7 +153,7 @@ impl PageStore {
     }
 
     /// Forces a compaction to free the inline pages of format 1. The small rows of later formats seldom trigger one.
-    fn drop_old_values(&self) -> Result<(), StoreError> {
+    fn drop_old_values(&self) -> Result<(), SegmentStoreError> {
         self.rows.rotate_memtable_and_wait()?;
         // Compact twice: the first compaction finds the separately stored values stale, and the second deletes their files.
         self.rows.major_compact()?;
@@ -160,7 +163,7 @@ impl PageStore {
 }
 
 /// The page file to compact next, if one is due.
-fn sparsest(files: &PageFiles) -> Option<u32> {
+fn sparsest(files: &PageFileAppender) -> Option<u32> {
     let closed = || {
         files
             .usage
@@ -199,8 +202,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         {
             let db =
-                quorate_journal::Database::open(&folder.path().join("pages"), |builder| builder)
-                    .unwrap();
+                quorate_journal::SyncedDatabase::open(&folder.path().join("pages"), |builder| {
+                    builder
+                })
+                .unwrap();
             let separated = || {
                 KeyspaceCreateOptions::default()
                     .with_kv_separation(Some(KvSeparationOptions::default()))

@@ -1,6 +1,6 @@
 //! Tests of appends, syncs, recovery after reopening, and disk failures.
 
-use super::super::{RecordsAfterLsn, StoreError, StoreLogEntry};
+use super::super::{RecordsAfterLsn, SegmentStoreError, StoreLogEntry};
 use super::fixture::*;
 use crate::protocol::{Lsn, PageChange, PageId};
 
@@ -74,7 +74,7 @@ fn a_discard_voids_lower_epochs_above_its_cut() {
     assert_eq!(fixture.read(0, 0, 5), page("1"));
     fixture.coalesce(0, 1, 1);
     let refused = fixture.store().append(vec![discard(0, 0, 2)]);
-    assert!(matches!(refused, Err(StoreError::Refused(_))));
+    assert!(matches!(refused, Err(SegmentStoreError::Refused(_))));
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn a_dropped_segment_leaves_nothing_to_its_successor() {
         segment: segment(0),
     }]);
     let gone = fixture.store().headers(&segment(0), Lsn(0));
-    assert!(matches!(gone, Err(StoreError::UnknownSegment(_))));
+    assert!(matches!(gone, Err(SegmentStoreError::UnknownSegment(_))));
     assert_eq!(fixture.reopen(), []);
 }
 
@@ -146,7 +146,7 @@ fn a_failed_sync_stops_the_store_for_good() {
     let store = fixture.store();
     let position = store.append(vec![record(0, 2, 0, image("lost"))]).unwrap();
     let failed = store.synced_blocking(position);
-    assert!(matches!(failed, Err(StoreError::Stopped(_))));
+    assert!(matches!(failed, Err(SegmentStoreError::Stopped(_))));
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()
         .unwrap();

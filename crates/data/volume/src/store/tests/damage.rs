@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::super::log_files::LogFiles;
 use super::super::open::read_log;
 use super::super::{
-    SegmentDamage, SegmentStore, SegmentStoreOptions, StoreError, durable_end, scrub_log,
+    SegmentDamage, SegmentStore, SegmentStoreError, SegmentStoreOptions, durable_end, scrub_log,
 };
 use super::fixture::*;
 use crate::protocol::{Lsn, PageId};
@@ -289,7 +289,7 @@ fn a_file_of_a_later_build_is_refused() {
     let opened = SegmentStore::open(fixture.folder.path(), fixture.options.clone());
     assert!(matches!(
         opened,
-        Err(StoreError::Version { version: 9, .. })
+        Err(SegmentStoreError::Version { version: 9, .. })
     ));
 }
 
@@ -310,7 +310,7 @@ fn a_record_that_is_damaged_while_the_store_runs_is_reported_and_mended() {
             .coalesce(&segment(0), Lsn(2), &keep_from(2))
             .map(|_| ()),
     ] {
-        let Err(StoreError::BadRecord { lsn, .. }) = damaged else {
+        let Err(SegmentStoreError::BadRecord { lsn, .. }) = damaged else {
             panic!("{damaged:?}");
         };
         assert_eq!(lsn, Lsn(1));

@@ -1,7 +1,7 @@
 //! Tests of copy-on-write clones of segments: later writes, and the deletion of either side.
 
 use super::super::cow_layers::LISTED_ROWS_MAX;
-use super::super::{StoreError, StoreLogEntry};
+use super::super::{SegmentStoreError, StoreLogEntry};
 use super::fixture::*;
 use crate::protocol::{Lsn, PageChange, PageId};
 
@@ -240,7 +240,7 @@ fn a_fork_as_of_another_record_or_into_something_is_refused() {
     let store = fixture.store();
     let refused = |from, to, base| {
         let refused = store.fork(&segment(from), &segment(to), Lsn(base));
-        matches!(refused, Err(StoreError::Refused(_)))
+        matches!(refused, Err(SegmentStoreError::Refused(_)))
     };
     assert!(refused(0, 2, 3));
     assert!(refused(0, 1, 4), "it is a copy already");

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 
-use super::super::{LsnsToRetain, RecordsAfterLsn, SegmentStoreOptions, StoreError, StoreLogEntry};
+use super::super::{
+    LsnsToRetain, RecordsAfterLsn, SegmentStoreError, SegmentStoreOptions, StoreLogEntry,
+};
 use super::fixture::*;
 use crate::protocol::{ChangedByteRange, Lsn, Lz4Bytes, PageChange, PageId, RedoRecord};
 
@@ -306,7 +308,7 @@ impl ModelTestState {
                 );
                 assert_eq!(read, model.page(page, at), "page {page} at {at}");
             }
-            Err(StoreError::TooOld { oldest, .. }) => {
+            Err(SegmentStoreError::TooOld { oldest, .. }) => {
                 assert!(at < model.oldest, "{at} is kept, {oldest} is told");
                 assert!(!model.points.contains(&at), "{at} is kept");
                 assert_eq!(oldest, Lsn(model.oldest));

@@ -1,6 +1,6 @@
 //! Coalescing, versions of pages, and reads at an LSN.
 
-use super::super::{RecordsAfterLsn, SegmentLsnBounds, StoreError};
+use super::super::{RecordsAfterLsn, SegmentLsnBounds, SegmentStoreError};
 use super::fixture::*;
 use crate::protocol::{Lsn, PageChange, PageId};
 
@@ -8,7 +8,7 @@ fn too_old(fixture: &StoreFixture, page: u64, at: u64) -> bool {
     let read = fixture
         .store()
         .read_page(&segment(0), PageId(page), Lsn(at));
-    matches!(read, Err(StoreError::TooOld { .. }))
+    matches!(read, Err(SegmentStoreError::TooOld { .. }))
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn a_discarded_page_stays_empty_when_coalescing_ends_half_way() {
     entries.push(record(0, 3_000, 9, bytes_at(0, "x")));
     fixture.append(entries);
     let ended = store.coalesce(&segment(0), Lsn(3_000), &keep_from(3_000));
-    assert!(matches!(ended, Err(StoreError::BadPage { .. })));
+    assert!(matches!(ended, Err(SegmentStoreError::BadPage { .. })));
     assert!(store.extent(&segment(0)).unwrap().coalesced_to > Lsn(4));
     assert_eq!(fixture.read(0, 0, 3_000), page(""));
 }
@@ -203,7 +203,7 @@ fn pages_are_listed_whether_they_are_coalesced_or_not() {
     assert_eq!(listed(&fixture, 0, 6, 9), (vec![5, 7, 900], None));
     let store = fixture.store();
     let old = store.list_pages(&segment(0), PageId(0), Lsn(4), 9);
-    assert!(matches!(old, Err(StoreError::TooOld { .. })));
+    assert!(matches!(old, Err(SegmentStoreError::TooOld { .. })));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::super::{RecordsAfterLsn, StoreError, StoreLogEntry};
+use super::super::{RecordsAfterLsn, SegmentStoreError, StoreLogEntry};
 use super::fixture::*;
 use crate::protocol::{Lsn, PageId};
 
@@ -44,7 +44,7 @@ fn a_segment_is_filled_from_pages_and_records() {
     for _ in 0..2 {
         copy(&fixture, 0, 1, 3);
         let old = fixture.store().read_page(&segment(1), PageId(0), Lsn(2));
-        assert!(matches!(old, Err(StoreError::TooOld { .. })));
+        assert!(matches!(old, Err(SegmentStoreError::TooOld { .. })));
         let found = fixture.reopen();
         assert_eq!(found[1].coalesced_to, Lsn(3));
         assert_eq!(found[1].state.as_deref(), Some(&b"kept"[..]));
@@ -87,7 +87,7 @@ fn a_damaged_page_is_reported_and_mended() {
             .map(|_| ()),
         store.pages(&segment(0), PageId(0), usize::MAX).map(|_| ()),
     ] {
-        let Err(StoreError::BadPage { page, version, .. }) = damaged else {
+        let Err(SegmentStoreError::BadPage { page, version, .. }) = damaged else {
             panic!("{damaged:?}");
         };
         assert_eq!((page, version), (PageId(1), Lsn(2)));
@@ -119,7 +119,7 @@ fn a_page_is_mended_with_a_later_version() {
         .unwrap();
     assert_eq!(fixture.read(0, 1, 3), page("ONe"));
     let old = store.read_page(&segment(0), PageId(1), Lsn(2));
-    assert!(matches!(old, Err(StoreError::TooOld { .. })));
+    assert!(matches!(old, Err(SegmentStoreError::TooOld { .. })));
     assert_eq!(fixture.coalesce(0, 2, 2), 2);
     assert_eq!(fixture.read(0, 1, 3), page("ONe"));
     assert_eq!(fixture.coalesce(0, 4, 4), 4);
@@ -144,7 +144,7 @@ fn a_filling_that_did_not_end_is_not_read() {
         .fill(&segment(0), &[(PageId(1), Lsn(7), page("seven"))])
         .unwrap();
     let early = store.read_page(&segment(0), PageId(1), Lsn(9));
-    assert!(matches!(early, Err(StoreError::TooOld { .. })));
+    assert!(matches!(early, Err(SegmentStoreError::TooOld { .. })));
     let long = Bytes::from(vec![1; PAGE_BYTES as usize + 1]);
     store
         .fill(&segment(0), &[(PageId(3), Lsn(7), long)])

@@ -148,7 +148,7 @@ fn readers_and_writers_go_on_while_the_log_is_truncated() {
         let store = fixture.store();
         match store.read_page(&segment(0), crate::protocol::PageId(at % 7), Lsn(at)) {
             Ok(read) => assert_eq!(read, page("busy"), "at {at}"),
-            Err(super::super::StoreError::TooOld { .. }) => {}
+            Err(super::super::SegmentStoreError::TooOld { .. }) => {}
             Err(error) => panic!("{error}"),
         }
     };

@@ -11,13 +11,14 @@ use std::time::Duration;
 
 use quorate_base::{NodeId, RegionName};
 use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
-use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap};
+use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
 use quorate_volume::protocol::{GroupIndex, GroupMembership, SegmentId, VolumeEpoch, VolumeId};
 use quorate_volume::redo::RedoSource;
 use quorate_volume::store::SegmentStoreOptions;
 use quorate_volume::{
-    CloneOrigin, GroupLayout, OpenError, OpenOptions, PageIoError, SegmentHost, SegmentInit,
-    SegmentLocation, SegmentStatus, Volume, VolumeLayout, VolumeView,
+    CloneOrigin, GroupLayout, PageIoError, SegmentHost, SegmentInitMode, SegmentNodeAddress,
+    SegmentStatus, VolumeLayout, VolumeOpenError, VolumeOpenOptions, VolumeReadView,
+    WritableVolume,
 };
 use tokio::runtime::Runtime;
 
@@ -69,8 +70,8 @@ async fn arrange(
 ) -> BTreeSet<SegmentId> {
     for _ in 0..2 {
         let birth = |group, copy| match made.contains(&id(layout, group, copy)) {
-            true => SegmentInit::Made,
-            false => SegmentInit::Empty,
+            true => SegmentInitMode::Made,
+            false => SegmentInitMode::Empty,
         };
         let new = host.arrange(layout, birth).await.unwrap();
         made.extend(new);
@@ -96,15 +97,15 @@ impl TestRegion {
         let region: RegionName = "us-east-1".parse().unwrap();
         let ids: Vec<NodeId> = ['a', 'b', 'c'].map(|zone| region.zone(zone).node(1)).into();
         let address = || quorate_base::reserve_loopback_port().unwrap();
-        let infos: Vec<NodeInfo> = ids
+        let infos: Vec<NodeContactInfo> = ids
             .iter()
-            .map(|id| NodeInfo {
+            .map(|id| NodeContactInfo {
                 id: id.clone(),
                 address: address(),
                 voter: true,
             })
             .collect();
-        let map = RegionMap {
+        let map = InitialRegionLayout {
             region: region.clone(),
             nodes: infos.clone(),
         };
@@ -152,7 +153,7 @@ impl TestRegion {
         let ids: Vec<&NodeId> = self.nodes.keys().collect();
         let places = (0..6).map(|copy| {
             let id = ids[copy as usize / 2];
-            let place = SegmentLocation {
+            let place = SegmentNodeAddress {
                 node: id.clone(),
                 address: self.nodes[id].address,
             };
@@ -215,13 +216,14 @@ impl TestRegion {
         }
     }
 
-    pub(crate) async fn open(&self, epoch: u64) -> Result<Volume, OpenError> {
-        let options = OpenOptions {
+    pub(crate) async fn open(&self, epoch: u64) -> Result<WritableVolume, VolumeOpenError> {
+        let options = VolumeOpenOptions {
             own: self.id('a'),
             epoch: VolumeEpoch(epoch),
             cache_bytes: 16 * PAGE_BYTES as usize,
         };
-        let opening = Volume::open(self.caller.clone(), self.layout.clone(), &options, drop);
+        let opening =
+            WritableVolume::open(self.caller.clone(), self.layout.clone(), &options, drop);
         tokio::time::timeout(DEADLINE, opening).await.unwrap()
     }
 
@@ -238,13 +240,13 @@ impl TestRegion {
         layout
     }
 
-    pub(crate) async fn open_other(&self, layout: &VolumeLayout, epoch: u64) -> Volume {
-        let options = OpenOptions {
+    pub(crate) async fn open_other(&self, layout: &VolumeLayout, epoch: u64) -> WritableVolume {
+        let options = VolumeOpenOptions {
             own: self.id('a'),
             epoch: VolumeEpoch(epoch),
             cache_bytes: 16 * PAGE_BYTES as usize,
         };
-        let opening = Volume::open(self.caller.clone(), layout.clone(), &options, drop);
+        let opening = WritableVolume::open(self.caller.clone(), layout.clone(), &options, drop);
         let opened = tokio::time::timeout(DEADLINE, opening).await.unwrap();
         opened.unwrap()
     }
@@ -253,7 +255,7 @@ impl TestRegion {
     /// serve. With `or_empty` they may start empty.
     pub(crate) async fn fork(
         &self,
-        (view, id_of_view): (&VolumeView, u64),
+        (view, id_of_view): (&VolumeReadView, u64),
         of: &VolumeLayout,
         made: &mut BTreeSet<SegmentId>,
         or_empty: bool,
@@ -281,8 +283,8 @@ impl TestRegion {
             while of_node(made) > 0 {
                 assert!(began.elapsed() < DEADLINE);
                 let birth = |group, copy| match made.contains(&id(&layout, group, copy)) {
-                    true => SegmentInit::Made,
-                    false => SegmentInit::Fork(CloneOrigin {
+                    true => SegmentInitMode::Made,
+                    false => SegmentInitMode::Fork(CloneOrigin {
                         source: id(of, group, copy),
                         complete: complete[&group],
                         view: id_of_view,
@@ -292,7 +294,7 @@ impl TestRegion {
                 let new = host.arrange(&layout, birth).await.unwrap();
                 made.extend(new);
             }
-            let served = host.arrange(&layout, |_, _| SegmentInit::Made).await;
+            let served = host.arrange(&layout, |_, _| SegmentInitMode::Made).await;
             assert_eq!(served.unwrap(), []);
         }
         layout
@@ -322,10 +324,10 @@ impl TestRegion {
         &self,
         layout: &VolumeLayout,
         id: u64,
-    ) -> Result<VolumeView, PageIoError> {
+    ) -> Result<VolumeReadView, PageIoError> {
         let caller = self.caller.clone();
         let layout = layout.clone();
-        VolumeView::open_acknowledged(caller, layout, self.id('b'), id, DEADLINE).await
+        VolumeReadView::open_acknowledged(caller, layout, self.id('b'), id, DEADLINE).await
     }
 
     /// Creates a reader of the test volume's redo log, in zone b.
@@ -336,14 +338,15 @@ impl TestRegion {
     }
 
     /// A read view built from the records of the surviving segments, without a writer.
-    pub(crate) async fn surviving(&self, id: u64) -> Result<VolumeView, PageIoError> {
+    pub(crate) async fn surviving(&self, id: u64) -> Result<VolumeReadView, PageIoError> {
         let caller = self.caller.clone();
         let layout = self.layout.clone();
-        VolumeView::open_surviving(caller, layout, self.id('b'), id, Duration::from_secs(2)).await
+        VolumeReadView::open_surviving(caller, layout, self.id('b'), id, Duration::from_secs(2))
+            .await
     }
 
-    pub(crate) async fn view(&self, id: u64) -> Result<VolumeView, PageIoError> {
-        VolumeView::open(self.caller.clone(), self.layout.clone(), self.id('b'), id).await
+    pub(crate) async fn view(&self, id: u64) -> Result<VolumeReadView, PageIoError> {
+        VolumeReadView::open(self.caller.clone(), self.layout.clone(), self.id('b'), id).await
     }
 
     pub(crate) fn statuses(&self, zone: char) -> Vec<SegmentStatus> {

@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 use quorate_volume::protocol::PageId;
-use quorate_volume::{ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, Volume};
+use quorate_volume::{
+    ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, WritableVolume,
+};
 
 pub(crate) fn bytes(page: u64, offset: usize, data: &[u8]) -> PageWrite {
     PageWrite {
@@ -14,7 +16,7 @@ pub(crate) fn bytes(page: u64, offset: usize, data: &[u8]) -> PageWrite {
     }
 }
 
-pub(crate) fn put(volume: &Volume, page: u64, text: &[u8]) {
+pub(crate) fn put(volume: &WritableVolume, page: u64, text: &[u8]) {
     let lsn = volume.write(vec![bytes(page, 0, text)], ConsistencyPointFlag::Consistent);
     volume.sync(lsn.unwrap()).unwrap();
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use fjall::KeyspaceCreateOptions;
 
 use quorate_cipher::Cipher;
-use quorate_journal::encrypted::{self, Database, Keyspace};
+use quorate_journal::encrypted::{self, EncryptedDatabase, EncryptedKeyspace};
 
 use crate::host::types::GroupId;
 
@@ -26,7 +26,7 @@ pub enum LogKeyspace {
 
 /// A write or deletion of one row of the shared Raft log, on a simulated disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogRowChange {
+pub struct SimulatedRowChange {
     /// The keyspace of the shared Raft log that the row is in.
     pub space: LogKeyspace,
     /// The row's key.
@@ -39,13 +39,13 @@ pub struct LogRowChange {
 pub type LogRows = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// A simulated disk. Writes are readable at once, but a crash may lose them until they are synced.
-pub trait LogDisk: Send + Sync {
+pub trait SimulatedLogDisk: Send + Sync {
     /// Reads the value stored under a key; none if there is no such row.
     fn get(&self, space: LogKeyspace, key: &[u8]) -> Option<Vec<u8>>;
     /// The rows from one key to before another.
     fn range(&self, space: LogKeyspace, from: &[u8], to: &[u8]) -> LogRows;
     /// Writes changes together: after a crash all of them are there or none.
-    fn write(&self, changes: Vec<LogRowChange>);
+    fn write(&self, changes: Vec<SimulatedRowChange>);
     /// The simulated duration of this disk's next fsync.
     fn sync_time(&self) -> Duration;
     /// Makes all that was written durable.
@@ -59,17 +59,17 @@ pub trait LogDisk: Send + Sync {
 #[derive(Clone)]
 pub(crate) enum LogBackend {
     Fjall {
-        db: Database,
-        entries: Keyspace,
-        meta: Keyspace,
+        db: EncryptedDatabase,
+        entries: EncryptedKeyspace,
+        meta: EncryptedKeyspace,
     },
-    Simulated(Arc<dyn LogDisk>),
+    Simulated(Arc<dyn SimulatedLogDisk>),
 }
 
 /// A batch of row changes that is written to the shared Raft log atomically.
 pub(crate) enum LogWriteBatch {
-    Fjall(encrypted::Batch),
-    Simulated(Vec<LogRowChange>),
+    Fjall(encrypted::EncryptedWriteBatch),
+    Simulated(Vec<SimulatedRowChange>),
 }
 
 impl LogWriteBatch {
@@ -92,7 +92,7 @@ fn end_of(group: GroupId) -> Vec<u8> {
 impl LogBackend {
     /// Opens the database in `folder`, or makes it there.
     pub(crate) fn open(folder: &Path, cipher: &Cipher) -> fjall::Result<LogBackend> {
-        let db = Database::open(folder, cipher, |builder| builder)?;
+        let db = EncryptedDatabase::open(folder, cipher, |builder| builder)?;
         let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
         let entries = db.keyspace("entries", options)?;
         let meta = db.keyspace("meta", KeyspaceCreateOptions::default)?;
@@ -119,7 +119,7 @@ impl LogBackend {
                     batch.insert(keyspace, key, value);
                 }
             }
-            LogWriteBatch::Simulated(changes) => changes.push(LogRowChange {
+            LogWriteBatch::Simulated(changes) => changes.push(SimulatedRowChange {
                 space,
                 key: key.to_vec(),
                 value: Some(value),
@@ -134,7 +134,7 @@ impl LogBackend {
                     batch.remove(keyspace, key);
                 }
             }
-            LogWriteBatch::Simulated(changes) => changes.push(LogRowChange {
+            LogWriteBatch::Simulated(changes) => changes.push(SimulatedRowChange {
                 space,
                 key: key.to_vec(),
                 value: None,
@@ -143,7 +143,7 @@ impl LogBackend {
     }
 
     /// The fjall keyspace; none on a simulated disk.
-    fn keyspace(&self, space: LogKeyspace) -> Option<&Keyspace> {
+    fn keyspace(&self, space: LogKeyspace) -> Option<&EncryptedKeyspace> {
         match (self, space) {
             (LogBackend::Fjall { entries, .. }, LogKeyspace::Entries) => Some(entries),
             (LogBackend::Fjall { meta, .. }, LogKeyspace::Meta) => Some(meta),

@@ -10,21 +10,29 @@ use quorate_cipher::Cipher;
 
 use super::codec::{MetadataRowKind, decode, encode, entry_key, meta_key};
 use super::disk::{LogBackend, LogKeyspace};
-use crate::group::GroupError;
 use crate::host::types::{GroupId, HostedLogEntry, LeaderId, LogId, Vote};
 use crate::offline::{membership_of, unavailable};
-use crate::types::Voter;
+use crate::single_group::GroupError;
+use crate::single_group_types::VoterContact;
 
 /// Appends a membership with `own` as the only voter to each group of the host in `folder`. At its next start the host commits
 /// all that its log has. The caller must fence the other voters permanently. Blocks.
 ///
 /// # Errors
 /// When the log cannot be read or written, or its host runs.
-pub fn force_single_voter(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(), GroupError> {
+pub fn force_single_voter(
+    folder: &Path,
+    cipher: &Cipher,
+    own: &VoterContact,
+) -> Result<(), GroupError> {
     append_memberships(folder, cipher, own).map_err(unavailable)
 }
 
-fn append_memberships(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(), Box<dyn Error>> {
+fn append_memberships(
+    folder: &Path,
+    cipher: &Cipher,
+    own: &VoterContact,
+) -> Result<(), Box<dyn Error>> {
     let disk = LogBackend::open(&folder.join("log"), cipher)?;
     let keys = disk.meta_keys()?;
     let groups: BTreeSet<_> = keys.iter().filter_map(|key| key.first_chunk()).collect();

@@ -14,10 +14,10 @@ use super::codec::{DecodeError, MetadataRowKind, decode, encode, entry_key, meta
 use super::unsynced::UnsyncedEntries;
 use super::writer::{QueuedLogWrite, SharedLog};
 use crate::host::blocking;
-use crate::host::clock::BootTime;
+use crate::host::boot_clock::BootTime;
 use crate::host::lease::RaftLeaseState;
 use crate::host::types::{GroupId, HostedLogEntry, LogId, SnapshotMeta, StorageError, Vote};
-use crate::types::VoterId;
+use crate::single_group_types::VoterId;
 
 /// One Raft group's log entries, vote and lease state. Cheap to clone.
 #[derive(Clone)]

@@ -28,7 +28,7 @@ mod unsynced;
 mod writer;
 
 pub(crate) use cache::entries_size;
-pub use disk::{LogDisk, LogKeyspace, LogRowChange, LogRows};
+pub use disk::{LogKeyspace, LogRows, SimulatedLogDisk, SimulatedRowChange};
 pub use force_single_voter::force_single_voter;
 pub(crate) use group_log::GroupLog;
 pub(crate) use writer::SharedLog;

@@ -13,7 +13,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use quorate_cipher::Cipher;
 
 use super::codec::{MetadataRowKind, encode, entry_key, meta_key};
-use super::disk::{LogBackend, LogDisk, LogKeyspace, LogWriteBatch};
+use super::disk::{LogBackend, LogKeyspace, LogWriteBatch, SimulatedLogDisk};
 use crate::host::faults::InjectedFaults;
 use crate::host::poison::PoisonFlag;
 use crate::host::types::{GroupId, HostedLogEntry, Types};
@@ -75,7 +75,7 @@ impl SharedLog {
 
     /// The log on a simulated disk: its writer is a task of this runtime.
     pub(crate) fn simulated(
-        disk: Arc<dyn LogDisk>,
+        disk: Arc<dyn SimulatedLogDisk>,
         poison: Arc<PoisonFlag>,
         faults: Arc<InjectedFaults>,
     ) -> SharedLog {
@@ -188,13 +188,13 @@ struct SharedLogWriter {
 
 /// The notifications to send once a batch is durable.
 #[derive(Default)]
-struct SyncNotifications {
+struct PendingSyncNotifications {
     appends: Vec<LogFlushed<Types>>,
     barriers: Vec<oneshot::Sender<()>>,
     number: u64,
 }
 
-impl SyncNotifications {
+impl PendingSyncNotifications {
     fn are_awaited(&self) -> bool {
         self.number > 0 || !self.barriers.is_empty()
     }
@@ -215,7 +215,7 @@ impl SharedLogWriter {
     /// finished.
     async fn run_simulated(
         self,
-        disk: Arc<dyn LogDisk>,
+        disk: Arc<dyn SimulatedLogDisk>,
         waiting: Receiver<LogWriterMessage>,
         wakeup: Arc<Notify>,
     ) {
@@ -244,9 +244,9 @@ impl SharedLogWriter {
         &self,
         first: LogWriterMessage,
         waiting: &Receiver<LogWriterMessage>,
-    ) -> (LogWriteBatch, SyncNotifications, bool) {
+    ) -> (LogWriteBatch, PendingSyncNotifications, bool) {
         let mut batch = self.disk.batch();
-        let mut answers = SyncNotifications::default();
+        let mut answers = PendingSyncNotifications::default();
         let mut stop = self.take(first, &mut batch, &mut answers);
         while !stop && batch.len() < BATCH_CHANGES_MAX {
             match waiting.try_recv() {
@@ -262,7 +262,7 @@ impl SharedLogWriter {
         &self,
         message: LogWriterMessage,
         batch: &mut LogWriteBatch,
-        answers: &mut SyncNotifications,
+        answers: &mut PendingSyncNotifications,
     ) -> bool {
         let LogWriterMessage::Write(group, write) = message else {
             return true;
@@ -308,7 +308,7 @@ impl SharedLogWriter {
         }
     }
 
-    fn carry_out(&self, batch: LogWriteBatch, answers: SyncNotifications) {
+    fn carry_out(&self, batch: LogWriteBatch, answers: PendingSyncNotifications) {
         if let Err(why) = self.commit(batch, &answers) {
             self.poison
                 .set(&format!("the log cannot be written: {why}"));
@@ -330,7 +330,11 @@ impl SharedLogWriter {
         }
     }
 
-    fn commit(&self, batch: LogWriteBatch, answers: &SyncNotifications) -> Result<(), String> {
+    fn commit(
+        &self,
+        batch: LogWriteBatch,
+        answers: &PendingSyncNotifications,
+    ) -> Result<(), String> {
         self.poison.check().map_err(|e| e.to_string())?;
         let awaited = answers.are_awaited();
         if awaited {

@@ -19,14 +19,16 @@ use quorate_archive::{Archive, ArchiveError};
 use quorate_base::UnixMillis;
 use quorate_control::next_tick;
 use quorate_rds::clusters::backup::is_archived_asleep;
-use quorate_rds::clusters::model::{AttemptOwner, Cluster, ClusterBackup};
-use quorate_rds::clusters::transitions::{self, ArchivedFile};
+use quorate_rds::clusters::model::{Cluster, ClusterContinuousBackup, VolumeCopyAttemptId};
+use quorate_rds::clusters::transitions::{self, ArchivedVolumeLogFile};
 use quorate_volume::VolumeLayout;
 use quorate_volume::protocol::{Lsn, VolumeId};
-use quorate_volume::redo::{LsnTimestamp, RedoEntry, RedoHeader, RedoReadError, RedoSource};
+use quorate_volume::redo::{
+    LsnTimestamp, RedoFileEntry, RedoFileHeader, RedoSource, RedoSourceError,
+};
 
 use crate::agent::backup::spool::{ClosedSpoolFile, LogUploadSpool};
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::VolumeCopyError;
 use crate::agent::volume_layout::layout_of;
 
@@ -40,10 +42,10 @@ const ASLEEP_HOLD_EVERY: Duration = Duration::from_secs(25);
 const STORE_WITHIN: Duration = Duration::from_secs(30);
 
 struct VolumeLogArchiver<'a> {
-    host: &'a Arc<AuroraAgentHost>,
+    host: &'a Arc<AuroraAgentContext>,
     archive: Archive,
     resource_id: &'a str,
-    run: AttemptOwner,
+    run: VolumeCopyAttemptId,
     layout: VolumeLayout,
     source: RedoSource,
     spool: LogUploadSpool,
@@ -67,15 +69,15 @@ struct VolumeLogArchiver<'a> {
 
 /// Archives a volume's log until an error stops it.
 pub(super) async fn archive_log(
-    host: &Arc<AuroraAgentHost>,
+    host: &Arc<AuroraAgentContext>,
     resource_id: &str,
-    run: AttemptOwner,
+    run: VolumeCopyAttemptId,
 ) -> Result<!, VolumeCopyError> {
     let mut archiver = VolumeLogArchiver::begin(host, resource_id, run).await?;
     let every = host.config.backup_every;
     loop {
         let read = archiver.read_on().await;
-        if let Err(VolumeCopyError::Read(RedoReadError::Gone(_)) | VolumeCopyError::Behind(_)) =
+        if let Err(VolumeCopyError::Read(RedoSourceError::Gone(_)) | VolumeCopyError::Behind(_)) =
             &read
         {
             archiver.end_chain(&read).await?;
@@ -91,9 +93,9 @@ pub(super) async fn archive_log(
 impl<'a> VolumeLogArchiver<'a> {
     /// Resumes log archiving from the position in the catalog. Without one, begins a new gapless log chain.
     async fn begin(
-        host: &'a Arc<AuroraAgentHost>,
+        host: &'a Arc<AuroraAgentContext>,
         resource_id: &'a str,
-        run: AttemptOwner,
+        run: VolumeCopyAttemptId,
     ) -> Result<VolumeLogArchiver<'a>, VolumeCopyError> {
         let archive = host.archive_or_error()?.clone();
         let volume = VolumeId(resource_id.to_owned());
@@ -102,7 +104,11 @@ impl<'a> VolumeLogArchiver<'a> {
         let own = host.base.config.node.clone();
         let id = rand::rng().random();
         let source = RedoSource::new(host.caller.clone(), layout.clone(), own, id);
-        let backup = host.base.catalog.read::<ClusterBackup>(resource_id).await?;
+        let backup = host
+            .base
+            .catalog
+            .read::<ClusterContinuousBackup>(resource_id)
+            .await?;
         let backup = backup.ok_or(VolumeCopyError::Overruled)?.record;
         let goes_on = backup.open_chain().map(|chain| (chain.end(), chain.until));
         let now = UnixMillis::now();
@@ -112,7 +118,7 @@ impl<'a> VolumeLogArchiver<'a> {
             // known yet.
             None => (source.complete().await?.vdl, UnixMillis(0)),
         };
-        let header = RedoHeader {
+        let header = RedoFileHeader {
             compresses: layout.compresses(),
             volume,
             page_bytes: layout.page_bytes,
@@ -152,7 +158,7 @@ impl<'a> VolumeLogArchiver<'a> {
             lsn: self.read,
             at: UnixMillis::now(),
         };
-        self.spool.put(vec![RedoEntry::TimeMark(begin)])?;
+        self.spool.put(vec![RedoFileEntry::TimeMark(begin)])?;
         self.spool.end_when_older(Duration::ZERO)?;
         let first = self.spool.waiting.pop_front();
         let first = first.expect("only a file that ends with a time mark is closed");
@@ -163,10 +169,10 @@ impl<'a> VolumeLogArchiver<'a> {
             .await
     }
 
-    fn describe(&self, waiting: &ClosedSpoolFile) -> ArchivedFile {
-        let folder = ClusterBackup::folder(self.resource_id);
-        let AttemptOwner { number, run } = self.run;
-        ArchivedFile {
+    fn describe(&self, waiting: &ClosedSpoolFile) -> ArchivedVolumeLogFile {
+        let folder = ClusterContinuousBackup::folder(self.resource_id);
+        let VolumeCopyAttemptId { number, run } = self.run;
+        ArchivedVolumeLogFile {
             folder: format!("{folder}/log/{number}-{run:016x}-{}", waiting.folder),
             number: waiting.number,
             after: waiting.after,
@@ -178,7 +184,7 @@ impl<'a> VolumeLogArchiver<'a> {
 
     async fn store_file(
         &self,
-        file: &ArchivedFile,
+        file: &ArchivedVolumeLogFile,
         from: &ClosedSpoolFile,
     ) -> Result<(), VolumeCopyError> {
         let name = format!("{}/{:08}.log", file.folder, file.number);
@@ -192,10 +198,10 @@ impl<'a> VolumeLogArchiver<'a> {
     /// Applies `change` to the backup's record in the catalog. Fails once this archiver has been superseded.
     async fn update_record(
         &mut self,
-        change: impl Fn(&ClusterBackup) -> Option<ClusterBackup>,
+        change: impl Fn(&ClusterContinuousBackup) -> Option<ClusterContinuousBackup>,
     ) -> Result<(), VolumeCopyError> {
         let was_recorded = AtomicBool::new(false);
-        let noted = |backup: &ClusterBackup| {
+        let noted = |backup: &ClusterContinuousBackup| {
             let next = change(backup);
             was_recorded.store(next.is_some(), Ordering::Relaxed);
             next
@@ -237,7 +243,7 @@ impl<'a> VolumeLogArchiver<'a> {
             loop {
                 let entries = match reading.next_entries().await {
                     Ok(entries) => entries,
-                    Err(e @ RedoReadError::Gone(_)) => return Err(e.into()),
+                    Err(e @ RedoSourceError::Gone(_)) => return Err(e.into()),
                     Err(e) => {
                         tracing::debug!(volume = %volume, error = %e, "reading the log cannot continue");
                         break;
@@ -278,7 +284,7 @@ impl<'a> VolumeLogArchiver<'a> {
             self.advance_restorable_time(file.end);
             let run = self.run;
             let until = self.until;
-            let file = ArchivedFile { until, ..file };
+            let file = ArchivedVolumeLogFile { until, ..file };
             self.update_record(|backup| transitions::log_archived(backup, run, &file))
                 .await?;
             self.stored = file.end;
@@ -315,7 +321,7 @@ impl<'a> VolumeLogArchiver<'a> {
             && is_archived_asleep(&cluster.record, &log.record)
         {
             while view.revision_of::<Cluster>(&cluster.id) == Some(cluster.revision)
-                && view.revision_of::<ClusterBackup>(&log.id) == Some(log.revision)
+                && view.revision_of::<ClusterContinuousBackup>(&log.id) == Some(log.revision)
             {
                 tokio::select! {
                     _ = wakeup.changed() => {}

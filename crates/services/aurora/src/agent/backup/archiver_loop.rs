@@ -8,11 +8,13 @@ use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, key_of, next_tick};
-use quorate_rds::clusters::model::{AttemptOwner, ClusterBackup, VolumeCopyAttempt};
+use quorate_rds::clusters::model::{
+    ClusterContinuousBackup, VolumeCopyAttempt, VolumeCopyAttemptId,
+};
 use quorate_rds::clusters::transitions;
 
 use crate::agent::backup::archiver::archive_log;
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::VolumeCopyError;
 
 /// The longest interval between polls of the catalog.
@@ -20,12 +22,12 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 const ENDED: &str = "the archiver ended";
 
 /// Runs the log archivers that the catalog assigns to this node, forever, and cancels superseded ones.
-pub(in crate::agent) async fn run(host: Arc<AuroraAgentHost>) {
+pub(in crate::agent) async fn run(host: Arc<AuroraAgentContext>) {
     let mut wakeup = host
         .base
         .catalog
         .view()
-        .watch(&[key_of::<ClusterBackup>("")]);
+        .watch(&[key_of::<ClusterContinuousBackup>("")]);
     let mut running: BTreeMap<(String, u32), JoinSet<()>> = BTreeMap::new();
     loop {
         wakeup.mark_unchanged();
@@ -65,14 +67,18 @@ pub(in crate::agent) async fn run(host: Arc<AuroraAgentHost>) {
     }
 }
 
-fn own(host: &AuroraAgentHost, id: &str, backup: &ClusterBackup) -> Option<(String, u32)> {
+fn own(
+    host: &AuroraAgentContext,
+    id: &str,
+    backup: &ClusterContinuousBackup,
+) -> Option<(String, u32)> {
     let attempt = backup.archiver.as_ref()?;
     let is_own = attempt.is_open() && attempt.node == host.base.config.node;
     is_own.then(|| (id.to_owned(), attempt.number))
 }
 
-async fn attempt(host: Arc<AuroraAgentHost>, resource_id: String, number: u32) {
-    let run = AttemptOwner {
+async fn attempt(host: Arc<AuroraAgentContext>, resource_id: String, number: u32) {
+    let run = VolumeCopyAttemptId {
         number,
         run: host.run,
     };
@@ -98,8 +104,8 @@ async fn attempt(host: Arc<AuroraAgentHost>, resource_id: String, number: u32) {
 }
 
 /// Marks this agent's archiving attempt as failed, unless it was superseded.
-async fn end(host: Arc<AuroraAgentHost>, resource_id: String, number: u32, why: &str) {
-    let run = AttemptOwner {
+async fn end(host: Arc<AuroraAgentContext>, resource_id: String, number: u32, why: &str) {
+    let run = VolumeCopyAttemptId {
         number,
         run: host.run,
     };
@@ -109,7 +115,7 @@ async fn end(host: Arc<AuroraAgentHost>, resource_id: String, number: u32, why: 
     host.change_archiver(&resource_id, failed).await;
 }
 
-impl AuroraAgentHost {
+impl AuroraAgentContext {
     /// Applies `change` to this node's attempt to archive a volume's log, retrying without limit. Returns the resulting attempt.
     async fn change_archiver(
         &self,
@@ -137,10 +143,14 @@ impl AuroraAgentHost {
     pub(super) async fn change_backup(
         &self,
         resource_id: &str,
-        change: impl Fn(&ClusterBackup) -> Option<ClusterBackup>,
-    ) -> Result<Option<ClusterBackup>, CatalogError> {
+        change: impl Fn(&ClusterContinuousBackup) -> Option<ClusterContinuousBackup>,
+    ) -> Result<Option<ClusterContinuousBackup>, CatalogError> {
         loop {
-            let stored = self.base.catalog.read::<ClusterBackup>(resource_id).await?;
+            let stored = self
+                .base
+                .catalog
+                .read::<ClusterContinuousBackup>(resource_id)
+                .await?;
             let Some(stored) = stored else {
                 return Ok(None);
             };

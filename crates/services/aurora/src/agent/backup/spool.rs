@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_cipher::ScratchFile;
 use quorate_volume::protocol::Lsn;
-use quorate_volume::redo::{LsnTimestamp, RedoEntry, RedoHeader, RedoWriter};
+use quorate_volume::redo::{LsnTimestamp, RedoFileEntry, RedoFileHeader, RedoFileWriter};
 use tokio::time::Instant;
 
 use crate::agent::volume_copy::VolumeCopyError;
@@ -31,7 +31,7 @@ pub(super) struct ClosedSpoolFile {
 }
 
 struct OpenSpoolFile {
-    writer: RedoWriter<BufWriter<ScratchFile>>,
+    writer: RedoFileWriter<BufWriter<ScratchFile>>,
     number: u64,
     after: Lsn,
     since: Instant,
@@ -41,7 +41,7 @@ struct OpenSpoolFile {
 pub(super) struct LogUploadSpool {
     place: PathBuf,
     /// The header of the next log file that the spool begins.
-    header: RedoHeader,
+    header: RedoFileHeader,
     /// The number, from 0, of the archive folder that the next log file goes into.
     folder: u32,
     open: Option<OpenSpoolFile>,
@@ -52,7 +52,7 @@ pub(super) struct LogUploadSpool {
 
 impl LogUploadSpool {
     /// Creates a spool whose files continue from the header's LSN and file number.
-    pub(super) fn new(place: &Path, header: RedoHeader) -> LogUploadSpool {
+    pub(super) fn new(place: &Path, header: RedoFileHeader) -> LogUploadSpool {
         LogUploadSpool {
             place: place.to_owned(),
             header,
@@ -74,21 +74,21 @@ impl LogUploadSpool {
     }
 
     /// Appends a few megabytes of log entries to the open file, without fsync. Blocks.
-    pub(super) fn put(&mut self, entries: Vec<RedoEntry>) -> Result<(), VolumeCopyError> {
+    pub(super) fn put(&mut self, entries: Vec<RedoFileEntry>) -> Result<(), VolumeCopyError> {
         for mut entry in entries {
             let open = match &mut self.open {
                 Some(open) => open,
                 None => {
                     let file = BufWriter::with_capacity(1 << 16, ScratchFile::new_in(&self.place)?);
                     self.open.insert(OpenSpoolFile {
-                        writer: RedoWriter::new(file, &self.header)?,
+                        writer: RedoFileWriter::new(file, &self.header)?,
                         number: self.header.number,
                         after: self.header.after,
                         since: Instant::now(),
                     })
                 }
             };
-            if let RedoEntry::TimeMark(time_mark) = &mut entry {
+            if let RedoFileEntry::TimeMark(time_mark) = &mut entry {
                 self.last = self.last.max(time_mark.at);
                 time_mark.at = self.last;
             }
@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     fn spool(place: &Path) -> LogUploadSpool {
-        let header = RedoHeader {
+        let header = RedoFileHeader {
             compresses: true,
             volume: VolumeId("cluster-TEST".into()),
             page_bytes: 8_192,
@@ -164,8 +164,8 @@ mod tests {
         LogUploadSpool::new(place, header)
     }
 
-    fn time_mark(at: u64) -> RedoEntry {
-        RedoEntry::TimeMark(LsnTimestamp {
+    fn time_mark(at: u64) -> RedoFileEntry {
+        RedoFileEntry::TimeMark(LsnTimestamp {
             lsn: Lsn(10),
             at: UnixMillis(at),
         })

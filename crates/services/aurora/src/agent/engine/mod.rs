@@ -7,8 +7,10 @@ mod postgres;
 mod server;
 mod sql_functions;
 
-use server::{ClusterEngine, ClusterServer, EngineStartOptions, ReplaceableReader, limits};
 pub(super) use server::{
     EngineRole, EngineShutdownMode, PhysicalReplicationServer, ReaderReplicationStatus,
-    RunningEngine, ServerHandle,
+    RunningEngine, ServerProcessHandle,
+};
+use server::{
+    EngineStartOptions, MemberEngineLauncher, ReaderNeedingReplacement, RunningMemberServer, limits,
 };

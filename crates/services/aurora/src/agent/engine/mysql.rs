@@ -12,34 +12,34 @@ use async_trait::async_trait;
 use quorate_base::BoxedFuture;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 use quorate_mysql::{
-    ApplierBlockers, AuroraDriverInfo, BootstrapSettings, Flavour, FollowerStatus, MysqlConfig,
-    MysqlEnvironment, MysqlPaths, MysqlRole, MysqlServer, MysqlUpgrade, MysqlUpgradeTool,
-    PasswordHash, REPLICATION_USER, RunningMysql, SemiSyncRole, SourceSettings, admin_password,
-    bootstrap, follow, has_logged_unrepeatable, install_in_place, keep_applying,
+    ApplierBlockers, AuroraDriverInfo, Flavour, FollowerSourceSettings, FollowerStatus,
+    MysqlConfig, MysqlEnvironment, MysqlInitialAccounts, MysqlPaths, MysqlRole, MysqlServer,
+    MysqlUpgrade, MysqlUpgradeTool, PasswordHash, REPLICATION_USER, RunningMysql, SemiSyncRole,
+    admin_password, bootstrap, follow, has_logged_unrepeatable, install_in_place, keep_applying,
     keep_configuration, keep_external_source, keep_logs, reset_replication, run_migrations,
     server_id,
 };
 use quorate_mysql::{LOWER_CASE, apply_rest, note_disabled_events, record_table_case};
-use quorate_rds::clusters::model::ClusterUpgrade;
-use quorate_rds::clusters::parameters::MemberParameters;
+use quorate_rds::clusters::member_parameters::AuroraEngineParameters;
+use quorate_rds::clusters::model::ClusterMajorUpgrade;
 use quorate_rds::offerings::{EngineProgram, aurora_version};
 use quorate_rds_agent::{ReconcileError, listen_address};
 use quorate_region::EngineCertificateIssuer;
 use tokio::time::Instant;
 
 use super::{
-    ClusterEngine, ClusterServer, EngineRole, EngineStartOptions, ReaderReplicationStatus,
-    ReplaceableReader, ServerHandle, limits,
+    EngineRole, EngineStartOptions, MemberEngineLauncher, ReaderNeedingReplacement,
+    ReaderReplicationStatus, RunningMemberServer, ServerProcessHandle, limits,
 };
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::member_state::LocalMemberState;
 use crate::agent::reader_lags::ReaderLags;
 
 /// The timeout for applying the relay log in a promotion. A promotion that needs longer continues in the next step.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running server and its replication state.
-pub(in crate::agent) struct MysqlClusterServer {
+pub(in crate::agent) struct MysqlMemberServer {
     pub(in crate::agent) running: Arc<RunningMysql>,
     followed: Mutex<MysqlReplicationState>,
     lags: tokio::sync::Mutex<ReaderLags>,
@@ -57,7 +57,7 @@ struct MysqlReplicationState {
 pub(super) struct MysqlEngine;
 
 #[async_trait]
-impl ClusterEngine for MysqlEngine {
+impl MemberEngineLauncher for MysqlEngine {
     fn shares_files(&self) -> bool {
         // MySQL's readers cannot share the writer's files: a reader that applies the binlog puts the same rows into different pages
         // than the writer.
@@ -66,16 +66,16 @@ impl ClusterEngine for MysqlEngine {
 
     async fn make_files(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         member.make_mysql_files(assignment).await
     }
 
     async fn prepare_snapshot(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         let server = MysqlServer::new(
             member.mysql(assignment)?,
@@ -87,10 +87,10 @@ impl ClusterEngine for MysqlEngine {
 
     async fn launch(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
         launch: EngineStartOptions,
-    ) -> Result<(ServerHandle, String), ReconcileError> {
+    ) -> Result<(ServerProcessHandle, String), ReconcileError> {
         let host = member
             .host
             .base
@@ -99,7 +99,7 @@ impl ClusterEngine for MysqlEngine {
         let version = host.install.version.to_string();
         let server = member.launch_mysql(assignment, host, launch).await?;
         Ok((
-            ServerHandle {
+            ServerProcessHandle {
                 sql: server.running.clone(),
                 replaceable: Some(server.clone()),
                 cluster: server,
@@ -111,19 +111,19 @@ impl ClusterEngine for MysqlEngine {
 }
 
 #[async_trait]
-impl ClusterServer for MysqlClusterServer {
+impl RunningMemberServer for MysqlMemberServer {
     async fn make_accounts(
         &self,
-        _member: &LocalMember,
-        assignment: &MemberAssignment,
+        _member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         make_accounts(assignment, self).await
     }
 
     async fn renew_roles(
         &self,
-        _member: &LocalMember,
-        _assignment: &MemberAssignment,
+        _member: &LocalMemberState,
+        _assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         Ok(())
     }
@@ -134,17 +134,17 @@ impl ClusterServer for MysqlClusterServer {
 
     async fn give_parameters(
         &self,
-        _member: &LocalMember,
-        _assignment: &MemberAssignment,
-        wanted: MemberParameters,
+        _member: &LocalMemberState,
+        _assignment: &MemberCatalogSnapshot,
+        wanted: AuroraEngineParameters,
     ) -> Result<(), ReconcileError> {
         Ok(self.running.set_parameters(wanted.settings).await?)
     }
 
     async fn keep_lags(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), EngineError> {
         let mut lags = self.lags.lock().await;
         lags.refresh(&member.host, assignment).await;
@@ -163,7 +163,7 @@ impl ClusterServer for MysqlClusterServer {
 
     async fn keep_source(
         &self,
-        _member: &LocalMember,
+        _member: &LocalMemberState,
         writer: SocketAddr,
     ) -> Result<bool, ReconcileError> {
         Ok(keep_source(self, writer).await?)
@@ -175,8 +175,8 @@ impl ClusterServer for MysqlClusterServer {
 
     async fn is_outgrown(
         &self,
-        _member: &LocalMember,
-        _assignment: &MemberAssignment,
+        _member: &LocalMemberState,
+        _assignment: &MemberCatalogSnapshot,
     ) -> Result<bool, ReconcileError> {
         Ok(false)
     }
@@ -225,9 +225,9 @@ impl ClusterServer for MysqlClusterServer {
 
     fn upgrade_tool(
         self: Arc<Self>,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
-        wanted: &ClusterUpgrade,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
+        wanted: &ClusterMajorUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
         let listen = listen_address(&member.host.base, None)?;
@@ -239,7 +239,7 @@ impl ClusterServer for MysqlClusterServer {
 }
 
 #[async_trait]
-impl ReplaceableReader for MysqlClusterServer {
+impl ReaderNeedingReplacement for MysqlMemberServer {
     async fn applied(&self) -> Result<String, EngineError> {
         self.running.applied_gtids().await
     }
@@ -253,8 +253,11 @@ impl ReplaceableReader for MysqlClusterServer {
     }
 }
 
-impl LocalMember {
-    async fn make_mysql_files(&self, assignment: &MemberAssignment) -> Result<(), ReconcileError> {
+impl LocalMemberState {
+    async fn make_mysql_files(
+        &self,
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<(), ReconcileError> {
         let host = self.mysql(assignment)?;
         let paths = self.mysql_paths()?;
         if host.install.flavour == Flavour::Mariadb {
@@ -268,10 +271,10 @@ impl LocalMember {
 
     async fn launch_mysql(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         host: MysqlEnvironment,
         launch: EngineStartOptions,
-    ) -> Result<Arc<MysqlClusterServer>, ReconcileError> {
+    ) -> Result<Arc<MysqlMemberServer>, ReconcileError> {
         let folder = launch.slot.folder(self.paths.root());
         let paths = self.mysql_paths()?.inner(&folder, &host.account)?;
         let config = MysqlConfig {
@@ -295,7 +298,7 @@ impl LocalMember {
         };
         let server = MysqlServer::new(host, paths, limits(assignment));
         let running = server.launch(config, &admin_password()).await?;
-        Ok(Arc::new(MysqlClusterServer {
+        Ok(Arc::new(MysqlMemberServer {
             running: Arc::new(running),
             followed: Mutex::default(),
             lags: tokio::sync::Mutex::default(),
@@ -306,8 +309,8 @@ impl LocalMember {
     /// Configures a server of the upgrade's target version, on a copy of the data that clients cannot reach.
     fn upgrade_target_mysql(
         &self,
-        assignment: &MemberAssignment,
-        wanted: &ClusterUpgrade,
+        assignment: &MemberCatalogSnapshot,
+        wanted: &ClusterMajorUpgrade,
         listen: SocketAddr,
         place: &MemberPaths,
     ) -> Result<MysqlUpgrade, ReconcileError> {
@@ -335,7 +338,7 @@ impl LocalMember {
     /// The role configuration for a MySQL or MariaDB server that writes to the Aurora volume.
     fn writer_role(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         replicates: bool,
     ) -> Result<MysqlRole, ReconcileError> {
         Ok(MysqlRole::Writer {
@@ -348,7 +351,10 @@ impl LocalMember {
         })
     }
 
-    fn mysql(&self, assignment: &MemberAssignment) -> Result<MysqlEnvironment, ReconcileError> {
+    fn mysql(
+        &self,
+        assignment: &MemberCatalogSnapshot,
+    ) -> Result<MysqlEnvironment, ReconcileError> {
         let version = &assignment.cluster().settings.engine_version;
         self.host.base.mysql(version)
     }
@@ -359,11 +365,11 @@ impl LocalMember {
 }
 
 async fn make_accounts(
-    assignment: &MemberAssignment,
-    server: &MysqlClusterServer,
+    assignment: &MemberCatalogSnapshot,
+    server: &MysqlMemberServer,
 ) -> Result<(), ReconcileError> {
     let settings = &assignment.cluster().settings;
-    let want = BootstrapSettings {
+    let want = MysqlInitialAccounts {
         master_user: settings.master_username.clone(),
         master_hash: PasswordHash::parse(settings.master_verifier.expose())?,
         follower_subject: EngineCertificateIssuer::client_subject(REPLICATION_USER),
@@ -372,17 +378,17 @@ async fn make_accounts(
     Ok(bootstrap(&server.running, &want).await?)
 }
 
-async fn keep_source(server: &MysqlClusterServer, writer: SocketAddr) -> Result<bool, EngineError> {
+async fn keep_source(server: &MysqlMemberServer, writer: SocketAddr) -> Result<bool, EngineError> {
     let followed = || server.followed.lock().expect("no holder panics");
     if followed().source == Some(writer) {
         return Ok(false);
     }
-    follow(&server.running, &SourceSettings::new(writer)).await?;
+    follow(&server.running, &FollowerSourceSettings::new(writer)).await?;
     followed().source = Some(writer);
     Ok(true)
 }
 
-async fn following(server: &MysqlClusterServer) -> Result<ReaderReplicationStatus, EngineError> {
+async fn following(server: &MysqlMemberServer) -> Result<ReaderReplicationStatus, EngineError> {
     let state = keep_applying(&server.running).await?;
     let now = Instant::now();
     let mut followed = server.followed.lock().expect("no holder panics");

@@ -11,22 +11,22 @@ use async_trait::async_trait;
 use quorate_base::BoxedFuture;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 use quorate_postgres::{
-    BootstrapSettings, PostgresConfig, PostgresEnvironment, PostgresServer, PostgresTools,
+    PostgresConfig, PostgresEnvironment, PostgresInitialRoles, PostgresServer, PostgresTools,
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, UpstreamSettings, bootstrap,
     log_since_checkpoint, raise_to, renew_roles, run_migrations, slots,
 };
-use quorate_rds::clusters::model::ClusterUpgrade;
-use quorate_rds::clusters::parameters::MemberParameters;
+use quorate_rds::clusters::member_parameters::AuroraEngineParameters;
+use quorate_rds::clusters::model::ClusterMajorUpgrade;
 use quorate_rds_agent::{ReconcileError, application_name, listen_address};
 use quorate_volume::FORMAT_2;
 
 use super::sql_functions::AURORA_FUNCTIONS;
 use super::{
-    ClusterEngine, ClusterServer, EngineRole, EngineStartOptions, PhysicalReplicationServer,
-    ReaderReplicationStatus, ServerHandle, limits,
+    EngineRole, EngineStartOptions, MemberEngineLauncher, PhysicalReplicationServer,
+    ReaderReplicationStatus, RunningMemberServer, ServerProcessHandle, limits,
 };
-use crate::agent::assignment::MemberAssignment;
-use crate::agent::member_state::LocalMember;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
+use crate::agent::member_state::LocalMemberState;
 use crate::decide::checkpoint::WalReplayBacklog;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -67,15 +67,15 @@ const DEFAULTS: [(&str, &str); 10] = [
 pub(super) struct PostgresEngine;
 
 #[async_trait]
-impl ClusterEngine for PostgresEngine {
+impl MemberEngineLauncher for PostgresEngine {
     fn shares_files(&self) -> bool {
         true
     }
 
     async fn make_files(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         let mut tools = member.postgres_tools(assignment)?;
         // Use small WAL segments only from volume format 2 on: a node of an earlier release could not upgrade such a database's
@@ -88,18 +88,18 @@ impl ClusterEngine for PostgresEngine {
 
     async fn prepare_snapshot(
         &self,
-        _member: &LocalMember,
-        _assignment: &MemberAssignment,
+        _member: &LocalMemberState,
+        _assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         Ok(())
     }
 
     async fn launch(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
         launch: EngineStartOptions,
-    ) -> Result<(ServerHandle, String), ReconcileError> {
+    ) -> Result<(ServerProcessHandle, String), ReconcileError> {
         let host = member
             .host
             .base
@@ -108,7 +108,7 @@ impl ClusterEngine for PostgresEngine {
         let version = host.install.version().to_string();
         let server = member.launch_postgres(assignment, host, launch).await?;
         Ok((
-            ServerHandle {
+            ServerProcessHandle {
                 sql: server.clone(),
                 sharing: Some(server.clone()),
                 replaceable: None,
@@ -120,19 +120,19 @@ impl ClusterEngine for PostgresEngine {
 }
 
 #[async_trait]
-impl ClusterServer for RunningPostgres {
+impl RunningMemberServer for RunningPostgres {
     async fn make_accounts(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         member.make_postgres_roles(assignment, self).await
     }
 
     async fn renew_roles(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError> {
         let version = member.postgres(assignment)?.install.version();
         Ok(renew_roles(
@@ -150,9 +150,9 @@ impl ClusterServer for RunningPostgres {
 
     async fn give_parameters(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
-        wanted: MemberParameters,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
+        wanted: AuroraEngineParameters,
     ) -> Result<(), ReconcileError> {
         member
             .give_postgres_parameters(assignment, self, wanted)
@@ -161,8 +161,8 @@ impl ClusterServer for RunningPostgres {
 
     async fn keep_lags(
         &self,
-        _member: &LocalMember,
-        _assignment: &MemberAssignment,
+        _member: &LocalMemberState,
+        _assignment: &MemberCatalogSnapshot,
     ) -> Result<(), EngineError> {
         Ok(())
     }
@@ -173,7 +173,7 @@ impl ClusterServer for RunningPostgres {
 
     async fn keep_source(
         &self,
-        member: &LocalMember,
+        member: &LocalMemberState,
         writer: SocketAddr,
     ) -> Result<bool, ReconcileError> {
         member.keep_postgres_upstream(self, writer).await
@@ -185,8 +185,8 @@ impl ClusterServer for RunningPostgres {
 
     async fn is_outgrown(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<bool, ReconcileError> {
         member.is_postgres_outgrown(assignment, self).await
     }
@@ -226,9 +226,9 @@ impl ClusterServer for RunningPostgres {
 
     fn upgrade_tool(
         self: Arc<Self>,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
-        wanted: &ClusterUpgrade,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
+        wanted: &ClusterMajorUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
         let old = member.postgres(assignment)?;
@@ -277,8 +277,8 @@ impl PhysicalReplicationServer for RunningPostgres {
 /// Keeps queries' temporary files on the local disk, by a symlink out of the volume. Skipped for older volume formats: a node of an
 /// earlier release would not create the link's target.
 fn keep_temporary_files_local(
-    member: &LocalMember,
-    assignment: &MemberAssignment,
+    member: &LocalMemberState,
+    assignment: &MemberCatalogSnapshot,
 ) -> Result<(), ReconcileError> {
     member
         .host
@@ -296,10 +296,10 @@ fn keep_temporary_files_local(
     Ok(std::os::unix::fs::symlink("../../temporary", link).map_err(failed())?)
 }
 
-impl LocalMember {
+impl LocalMemberState {
     async fn launch_postgres(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         host: PostgresEnvironment,
         launch: EngineStartOptions,
     ) -> Result<Arc<RunningPostgres>, ReconcileError> {
@@ -325,11 +325,11 @@ impl LocalMember {
 
     async fn make_postgres_roles(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         server: &RunningPostgres,
     ) -> Result<(), ReconcileError> {
         let settings = &assignment.cluster().settings;
-        let want = BootstrapSettings {
+        let want = PostgresInitialRoles {
             version: self.postgres(assignment)?.install.version(),
             master_user: settings.master_username.clone(),
             master_verifier: settings.master_verifier.expose().to_owned(),
@@ -343,9 +343,9 @@ impl LocalMember {
 
     async fn give_postgres_parameters(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         server: &RunningPostgres,
-        mut wanted: MemberParameters,
+        mut wanted: AuroraEngineParameters,
     ) -> Result<(), ReconcileError> {
         let current = server.config().await;
         if current.upstream.is_some() {
@@ -374,7 +374,7 @@ impl LocalMember {
     /// Whether one of the writer's limits, such as `max_connections`, exceeds this reader's.
     async fn is_postgres_outgrown(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         server: &RunningPostgres,
     ) -> Result<bool, ReconcileError> {
         let floors = self.postgres_tools(assignment)?.controldata().await?.floors;
@@ -384,8 +384,8 @@ impl LocalMember {
     /// The configuration of a major upgrade's target PostgreSQL server, while clients cannot reach it.
     fn upgrade_target_postgres(
         &self,
-        assignment: &MemberAssignment,
-        wanted: &ClusterUpgrade,
+        assignment: &MemberCatalogSnapshot,
+        wanted: &ClusterMajorUpgrade,
         listen: SocketAddr,
         place: &MemberPaths,
     ) -> Result<PostgresConfig, ReconcileError> {
@@ -404,8 +404,8 @@ impl LocalMember {
 
     fn configuration(
         &self,
-        assignment: &MemberAssignment,
-        wanted: MemberParameters,
+        assignment: &MemberCatalogSnapshot,
+        wanted: AuroraEngineParameters,
         listen: SocketAddr,
         upstream: Option<UpstreamSettings>,
     ) -> PostgresConfig {
@@ -464,7 +464,7 @@ impl LocalMember {
 
     fn postgres(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<PostgresEnvironment, ReconcileError> {
         self.host
             .base
@@ -473,7 +473,7 @@ impl LocalMember {
 
     fn postgres_tools(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<PostgresTools, ReconcileError> {
         Ok(PostgresTools::new(
             self.postgres(assignment)?,

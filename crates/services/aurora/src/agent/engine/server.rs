@@ -10,22 +10,22 @@ use quorate_engines::{
     CgroupLimits, EngineError, EngineProcess, MemberPaths, SqlServer, StopMode, UpgradeTool,
 };
 use quorate_postgres::UpstreamSettings;
-use quorate_rds::clusters::model::ClusterUpgrade;
-use quorate_rds::clusters::parameters::MemberParameters;
+use quorate_rds::clusters::member_parameters::AuroraEngineParameters;
+use quorate_rds::clusters::model::ClusterMajorUpgrade;
 use quorate_rds::offerings::EngineProgram;
-use quorate_rds_agent::{ReconcileError, RunningVersion};
+use quorate_rds_agent::{ReconcileError, RecordedVersionCorrection};
 
 use super::mysql::MysqlEngine;
 use super::postgres::PostgresEngine;
-use crate::agent::assignment::MemberAssignment;
+use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::checkpoints::CheckpointTask;
-use crate::agent::member_state::LocalMember;
+use crate::agent::member_state::LocalMemberState;
 use crate::agent::mount_slot::MountSlot;
 use crate::decide::checkpoint::WalReplayBacklog;
 
 /// The running engine of a member.
 pub(in crate::agent) struct RunningEngine {
-    pub(in crate::agent) server: ServerHandle,
+    pub(in crate::agent) server: ServerProcessHandle,
     /// The role (writer, reader or replica cluster's writer) in which the engine was started.
     pub(in crate::agent) part: EngineRole,
     /// Whether the writer's engine was made read-only while running, and must restart before it replicates from a new primary.
@@ -34,27 +34,27 @@ pub(in crate::agent) struct RunningEngine {
     pub(in crate::agent) digest: String,
     /// The list of cluster members that the engine was last given.
     pub(in crate::agent) members: String,
-    pub(in crate::agent) version: RunningVersion,
+    pub(in crate::agent) version: RecordedVersionCorrection,
     /// The task that has a writer write checkpoints.
     pub(in crate::agent) checkpoints: CheckpointTask,
 }
 
 /// A server process.
 #[derive(Clone)]
-pub(in crate::agent) struct ServerHandle {
+pub(in crate::agent) struct ServerProcessHandle {
     /// The server's interface that is common to all SQL databases.
     pub(in crate::agent) sql: Arc<dyn SqlServer>,
     /// The server's interface as a member of an Aurora cluster.
-    pub(in crate::agent) cluster: Arc<dyn ClusterServer>,
+    pub(in crate::agent) cluster: Arc<dyn RunningMemberServer>,
     /// The operations of an engine whose readers share the writer's files.
     pub(in crate::agent) sharing: Option<Arc<dyn PhysicalReplicationServer>>,
     /// The operations of an engine whose readers do not share the writer's files.
-    pub(in crate::agent) replaceable: Option<Arc<dyn ReplaceableReader>>,
+    pub(in crate::agent) replaceable: Option<Arc<dyn ReaderNeedingReplacement>>,
 }
 
 /// A running reader that cannot switch to a newer snapshot (view) of the volume in place. A second server must replace it.
 #[async_trait]
-pub(in crate::agent) trait ReplaceableReader: Send + Sync {
+pub(in crate::agent) trait ReaderNeedingReplacement: Send + Sync {
     /// How far the reader has applied the writer's log.
     async fn applied(&self) -> Result<String, EngineError>;
     /// Whether the reader reaches the position `applied` before the timeout.
@@ -87,48 +87,48 @@ pub(in crate::agent) trait PhysicalReplicationServer: Send + Sync {
 
 /// The engine-specific operations on an Aurora member that need no running server.
 #[async_trait]
-pub(in crate::agent) trait ClusterEngine: Sync {
+pub(in crate::agent) trait MemberEngineLauncher: Sync {
     /// Whether this engine's readers share the writer's files by physical replication, so that its servers are [`PhysicalReplicationServer`]s.
     fn shares_files(&self) -> bool;
 
     /// Initializes an empty database on the mounted volume.
     async fn make_files(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError>;
 
     /// Turns the raw files of a snapshot, stored without the backup's prepare step, into a usable database.
     async fn prepare_snapshot(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError>;
 
     /// Starts a server on the mounted volume; it may still be recovering. Returns it with the version of its binary.
     async fn launch(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
         launch: EngineStartOptions,
-    ) -> Result<(ServerHandle, String), ReconcileError>;
+    ) -> Result<(ServerProcessHandle, String), ReconcileError>;
 }
 
 /// A running server of a cluster's member.
 #[async_trait]
-pub(in crate::agent) trait ClusterServer: Send + Sync {
+pub(in crate::agent) trait RunningMemberServer: Send + Sync {
     /// Makes a new cluster's accounts and its first database. Can be run again.
     async fn make_accounts(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError>;
 
     /// Updates the SQL roles after a major version upgrade.
     async fn renew_roles(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), ReconcileError>;
 
     /// Updates the SQL accounts and functions that an earlier release of Quorate created in the database.
@@ -137,16 +137,16 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Applies changed parameters to the server.
     async fn give_parameters(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
-        wanted: MemberParameters,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
+        wanted: AuroraEngineParameters,
     ) -> Result<(), ReconcileError>;
 
     /// Tells the server the replica lag of the cluster's readers, unless the engine tracks that itself.
     async fn keep_lags(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<(), EngineError>;
 
     /// Has a reader end the sessions that hold up its replay, unless it does so by itself.
@@ -155,7 +155,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Makes this server replicate from the writer at this address. Returns true if that changed its replication source.
     async fn keep_source(
         &self,
-        member: &LocalMember,
+        member: &LocalMemberState,
         writer: SocketAddr,
     ) -> Result<bool, ReconcileError>;
 
@@ -166,8 +166,8 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Restarting the server raises its limit to match.
     async fn is_outgrown(
         &self,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
     ) -> Result<bool, ReconcileError>;
 
     /// A future that resizes the server's buffer cache; none if the engine cannot do that while it runs.
@@ -197,9 +197,9 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// The tool that upgrades this server's data to another major version, in a copy in the folder `place`.
     fn upgrade_tool(
         self: Arc<Self>,
-        member: &LocalMember,
-        assignment: &MemberAssignment,
-        wanted: &ClusterUpgrade,
+        member: &LocalMemberState,
+        assignment: &MemberCatalogSnapshot,
+        wanted: &ClusterMajorUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, ReconcileError>;
 }
@@ -216,7 +216,7 @@ pub(in crate::agent) enum EngineShutdownMode {
 /// The arguments for starting an engine.
 pub(in crate::agent) struct EngineStartOptions {
     pub(super) listen: SocketAddr,
-    pub(super) parameters: MemberParameters,
+    pub(super) parameters: AuroraEngineParameters,
     pub(super) part: EngineRole,
     pub(super) slot: MountSlot,
 }
@@ -245,7 +245,7 @@ pub(in crate::agent) struct ReaderReplicationStatus {
     pub(in crate::agent) trouble: Option<String>,
 }
 
-impl ServerHandle {
+impl ServerProcessHandle {
     pub(in crate::agent) fn process(&self) -> &EngineProcess {
         self.sql.process()
     }
@@ -263,9 +263,9 @@ impl ServerHandle {
     }
 }
 
-impl MemberAssignment {
+impl MemberCatalogSnapshot {
     /// The cluster's engine.
-    pub(in crate::agent) fn engine(&self) -> &'static dyn ClusterEngine {
+    pub(in crate::agent) fn engine(&self) -> &'static dyn MemberEngineLauncher {
         match EngineProgram::of_version(&self.cluster().settings.engine_version) {
             EngineProgram::Postgres => &PostgresEngine,
             EngineProgram::Mariadb | EngineProgram::Mysql => &MysqlEngine,
@@ -273,11 +273,11 @@ impl MemberAssignment {
     }
 }
 
-impl LocalMember {
+impl LocalMemberState {
     /// Starts a server on the mounted volume. It may still be recovering when this returns.
     pub(in crate::agent) async fn launch(
         &self,
-        assignment: &MemberAssignment,
+        assignment: &MemberCatalogSnapshot,
         listen: SocketAddr,
         part: EngineRole,
         slot: MountSlot,
@@ -299,12 +299,12 @@ impl LocalMember {
             members: assignment.reported_members(),
             is_demoted: false,
             checkpoints: CheckpointTask::default(),
-            version: RunningVersion::new(recorded, &runs),
+            version: RecordedVersionCorrection::new(recorded, &runs),
         })
     }
 }
 
-pub(super) fn limits(assignment: &MemberAssignment) -> CgroupLimits {
+pub(super) fn limits(assignment: &MemberCatalogSnapshot) -> CgroupLimits {
     let class = assignment.cluster().class_of(assignment.member());
     // Only a provisioned member gets a hard memory limit. A serverless member's capacity throttles its memory, and never kills it.
     let is_provisioned = assignment

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use quorate_rds::clusters::model::{ClusterBackup, ClusterTrialRestore, LogRun};
+use quorate_rds::clusters::model::{
+    ClusterContinuousBackup, ClusterTrialRestore, VolumeLogFileSeries,
+};
 use quorate_volume::PageDevice;
-use quorate_volume::image::PageSource;
+use quorate_volume::image::SnapshotPageReader;
 use quorate_volume::protocol::{Lsn, PageId, VolumeId};
 
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::trial_restore::range_checksums::{
     PageRangeChecksums, checksum, decide_first_page,
 };
@@ -47,7 +49,7 @@ struct VolumeChecksumSample {
 
 /// Runs a trial restore of a cluster's backup.
 pub(super) async fn try_backup(
-    host: Arc<AuroraAgentHost>,
+    host: Arc<AuroraAgentContext>,
     assignment: TrialRestoreAssignment,
 ) -> TrialRestoreOutcome {
     match compare(&host, &assignment).await {
@@ -58,7 +60,7 @@ pub(super) async fn try_backup(
 }
 
 async fn compare(
-    host: &Arc<AuroraAgentHost>,
+    host: &Arc<AuroraAgentContext>,
     assignment: &TrialRestoreAssignment,
 ) -> Result<TrialRestoreOutcome, VolumeCopyError> {
     let volume = &assignment.volume;
@@ -101,7 +103,7 @@ async fn compare(
 /// Takes the checksums of this trial restore's range of pages. The read view ends with the call, so segments keep old pages no
 /// longer than needed.
 async fn sample(
-    host: &Arc<AuroraAgentHost>,
+    host: &Arc<AuroraAgentContext>,
     assignment: &TrialRestoreAssignment,
 ) -> Result<VolumeChecksumSample, VolumeCopyError> {
     let (view, _following) = host.open_view(&assignment.volume, None).await?;
@@ -109,7 +111,7 @@ async fn sample(
     let page_bytes = view.page_bytes();
     let pages_max = usize::try_from(host.config.trial_bytes_max / page_bytes as u64);
     let pages_max = pages_max.unwrap_or(usize::MAX).max(1);
-    let mut source = blocking(move || Ok(PageSource::new(view)?)).await?;
+    let mut source = blocking(move || Ok(SnapshotPageReader::new(view)?)).await?;
     let next = assignment.next_page;
     let first = decide_first_page(next, source.pages(), source.pages_from(next), pages_max);
     source.skip_to(first);
@@ -141,8 +143,8 @@ type PageChecksums = Vec<(PageId, u64)>;
 
 /// The checksums of the next few pages; none at the end. Blocks.
 fn next_sums(
-    mut source: PageSource,
-) -> Result<(PageSource, Option<PageChecksums>), VolumeCopyError> {
+    mut source: SnapshotPageReader,
+) -> Result<(SnapshotPageReader, Option<PageChecksums>), VolumeCopyError> {
     let sums = source.next_pages()?.map(|pages| {
         let sums = pages.iter().map(|(page, bytes)| (*page, checksum(bytes)));
         sums.collect()
@@ -152,14 +154,18 @@ fn next_sums(
 
 /// Waits until the log from `base` up to `to` is archived, and returns its sequences of log files.
 async fn wait_for_log(
-    host: &AuroraAgentHost,
+    host: &AuroraAgentContext,
     volume: &VolumeId,
     base: Lsn,
     to: Lsn,
-) -> Result<Vec<LogRun>, VolumeCopyError> {
+) -> Result<Vec<VolumeLogFileSeries>, VolumeCopyError> {
     let deadline = Instant::now() + host.config.backup_every + ARCHIVED_WITHIN;
     while Instant::now() < deadline {
-        let backup = host.base.catalog.view().read::<ClusterBackup>(&volume.0)?;
+        let backup = host
+            .base
+            .catalog
+            .view()
+            .read::<ClusterContinuousBackup>(&volume.0)?;
         let backup = backup.ok_or(VolumeCopyError::Overruled)?;
         match decide_log(&backup.record, base, to) {
             TrialLogAvailability::Archived(runs) => return Ok(runs),

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use bytes::{Bytes, BytesMut};
 
-use quorate_cipher::ScratchPages;
+use quorate_cipher::EncryptedPageSlots;
 use quorate_volume::protocol::{PageChange, PageId, RedoRecord};
 
 use crate::agent::trial_restore::range_checksums::{PageRangeChecksums, checksum};
@@ -17,7 +17,7 @@ use crate::agent::volume_copy::{RebuiltPageSink, VolumeCopyError};
 
 /// Temporary storage for the range of pages that a trial restore rebuilds. All calls block.
 pub(super) struct ScratchPageFile {
-    file: ScratchPages,
+    file: EncryptedPageSlots,
     page_bytes: usize,
     pages_max: usize,
     range: Range<PageId>,
@@ -35,7 +35,7 @@ impl ScratchPageFile {
         pages_max: usize,
     ) -> Result<ScratchPageFile, VolumeCopyError> {
         Ok(ScratchPageFile {
-            file: ScratchPages::new(tempfile::tempfile_in(folder)?),
+            file: EncryptedPageSlots::new(tempfile::tempfile_in(folder)?),
             page_bytes,
             pages_max,
             range,
@@ -130,7 +130,7 @@ impl RebuiltPageSink for ScratchPageFile {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use quorate_volume::protocol::{ChangedByteRange, Lsn, RecordHeader, VolumeEpoch};
+    use quorate_volume::protocol::{ChangedByteRange, Lsn, RecordLogPosition, VolumeEpoch};
 
     use super::*;
     use crate::agent::trial_restore::range_checksums::END;
@@ -143,7 +143,7 @@ mod tests {
     }
 
     fn record(page: u64, change: PageChange) -> RedoRecord {
-        let header = RecordHeader {
+        let header = RecordLogPosition {
             lsn: Lsn(7),
             previous: Lsn(6),
             epoch: VolumeEpoch(1),

@@ -7,11 +7,11 @@ use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, HeavyWorkKind, StoredRecord, Txn, next_tick, retry};
-use quorate_rds::clusters::model::ClusterBackup;
+use quorate_rds::clusters::model::ClusterContinuousBackup;
 use quorate_rds::events::cluster_event;
 use quorate_volume::protocol::VolumeId;
 
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::trial_restore::compare::{TrialRestoreAssignment, try_backup};
 use crate::decide::trial_restore::{TrialRestoreOutcome, apply_outcome};
 
@@ -19,7 +19,7 @@ use crate::decide::trial_restore::{TrialRestoreOutcome, apply_outcome};
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Runs this node's trial restores, for ever. A trial that the controller has ended is stopped.
-pub(in crate::agent) async fn run(host: Arc<AuroraAgentHost>) {
+pub(in crate::agent) async fn run(host: Arc<AuroraAgentContext>) {
     loop {
         let Some(assignment) = assignments(&host).into_iter().min_by_key(|a| a.trial.began) else {
             next_tick(POLL_EVERY).await;
@@ -35,17 +35,17 @@ pub(in crate::agent) async fn run(host: Arc<AuroraAgentHost>) {
     }
 }
 
-fn assignments(host: &AuroraAgentHost) -> Vec<TrialRestoreAssignment> {
+fn assignments(host: &AuroraAgentContext) -> Vec<TrialRestoreAssignment> {
     let backups = host
         .base
         .catalog
         .view()
-        .select(|backup: &ClusterBackup| backup.trials.running.is_some());
+        .select(|backup: &ClusterContinuousBackup| backup.trials.running.is_some());
     let backups = backups.unwrap_or_else(|error| {
         tracing::warn!(%error, "trial restores cannot be listed");
         Vec::new()
     });
-    let own = |backup: StoredRecord<ClusterBackup>| {
+    let own = |backup: StoredRecord<ClusterContinuousBackup>| {
         let trials = backup.record.trials;
         Some(TrialRestoreAssignment {
             volume: VolumeId(backup.id),
@@ -56,7 +56,7 @@ fn assignments(host: &AuroraAgentHost) -> Vec<TrialRestoreAssignment> {
     backups.into_iter().filter_map(own).collect()
 }
 
-async fn try_and_record(host: Arc<AuroraAgentHost>, assignment: TrialRestoreAssignment) {
+async fn try_and_record(host: Arc<AuroraAgentContext>, assignment: TrialRestoreAssignment) {
     let turn = host.base.turns.join(HeavyWorkKind::Trial);
     turn.granted().await;
     // Run the trial restore in a separate task, so that a panic is recorded as a result too.
@@ -73,14 +73,15 @@ async fn try_and_record(host: Arc<AuroraAgentHost>, assignment: TrialRestoreAssi
 
 /// Records a trial restore's result with its event, unless the trial or its cluster is gone.
 async fn record(
-    host: &AuroraAgentHost,
+    host: &AuroraAgentContext,
     assignment: &TrialRestoreAssignment,
     outcome: &TrialRestoreOutcome,
 ) -> Result<(), CatalogError> {
     let catalog = &host.base.catalog;
     let id = &assignment.volume.0;
     let cluster = host.read_cluster(id).await?;
-    let Some((cluster, backup)) = cluster.zip(catalog.read::<ClusterBackup>(id).await?) else {
+    let Some((cluster, backup)) = cluster.zip(catalog.read::<ClusterContinuousBackup>(id).await?)
+    else {
         return Ok(());
     };
     let now = UnixMillis::now();

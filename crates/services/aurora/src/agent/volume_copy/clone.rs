@@ -12,7 +12,7 @@ use quorate_base::Epoch;
 use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::model::{Cluster, VolumeCopyAttempt, VolumeRecord};
 use quorate_rds::clusters::transitions;
-use quorate_volume::VolumeView;
+use quorate_volume::VolumeReadView;
 use quorate_volume::protocol::VolumeId;
 
 use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
@@ -88,7 +88,7 @@ impl VolumeRestoreAttempt<'_> {
     async fn place_forks(
         &self,
         source: &VolumeId,
-        view: &VolumeView,
+        view: &VolumeReadView,
         id: u64,
     ) -> Result<(), VolumeCopyError> {
         let catalog = &self.host.base.catalog;

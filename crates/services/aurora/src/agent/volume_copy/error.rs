@@ -2,9 +2,9 @@
 
 use quorate_archive::ArchiveError;
 use quorate_control::CatalogError;
-use quorate_volume::image::ImageFileError;
-use quorate_volume::redo::{RedoError, RedoReadError};
-use quorate_volume::{OpenError, PageIoError};
+use quorate_volume::image::PageImageFileError;
+use quorate_volume::redo::{RedoFileError, RedoSourceError};
+use quorate_volume::{PageIoError, VolumeOpenError};
 
 /// Why an attempt to copy a volume, for a snapshot, a restore or log archiving, failed. Its message is shown to users.
 #[derive(Debug, thiserror::Error)]
@@ -14,13 +14,13 @@ pub(in crate::agent) enum VolumeCopyError {
     #[error(transparent)]
     Pages(#[from] PageIoError),
     #[error(transparent)]
-    Open(#[from] OpenError),
+    Open(#[from] VolumeOpenError),
     #[error(transparent)]
-    Part(#[from] ImageFileError),
+    Part(#[from] PageImageFileError),
     #[error(transparent)]
-    Redo(#[from] RedoError),
+    Redo(#[from] RedoFileError),
     #[error(transparent)]
-    Read(#[from] RedoReadError),
+    Read(#[from] RedoSourceError),
     #[error("the archived log cannot be used: {0}")]
     Log(String),
     #[error("the archive is too far behind: {0} MiB of log are waiting")]
@@ -45,8 +45,8 @@ impl VolumeCopyError {
         matches!(
             self,
             VolumeCopyError::Archive(ArchiveError::NotFound { .. } | ArchiveError::Corrupt { .. })
-                | VolumeCopyError::Part(ImageFileError::Damaged(_))
-                | VolumeCopyError::Redo(RedoError::Damaged(_))
+                | VolumeCopyError::Part(PageImageFileError::Damaged(_))
+                | VolumeCopyError::Redo(RedoFileError::Damaged(_))
                 | VolumeCopyError::Log(_)
                 | VolumeCopyError::Manifest(_)
         )

@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use quorate_archive::{Archive, ObjectName};
 use quorate_base::UnixMillis;
-use quorate_rds::clusters::model::{ClusterBackup, ClusterSnapshot};
-use quorate_volume::VolumeView;
-use quorate_volume::image::{PageRuns, PageSource};
+use quorate_rds::clusters::model::{ClusterContinuousBackup, ClusterSnapshot};
+use quorate_volume::VolumeReadView;
+use quorate_volume::image::{PageIdRanges, SnapshotPageReader};
 
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::manifest::{ManifestPageFile, SnapshotManifest};
 use crate::agent::volume_copy::page_rebuild::blocking;
@@ -31,7 +31,7 @@ pub(super) struct IncrementalSnapshotMetadata {
     chain: Option<UnixMillis>,
     /// Incremental snapshots since the last full one.
     increments: u32,
-    pages: PageRuns,
+    pages: PageIdRanges,
 }
 
 impl IncrementalSnapshotMetadata {
@@ -57,26 +57,26 @@ impl IncrementalSnapshotMetadata {
 }
 
 /// The plan for a snapshot: the files that it reuses from the previous one, and the pages that it still has to store.
-pub(super) struct SnapshotPlan {
+pub(super) struct IncrementalSnapshotPlan {
     pub(super) parts: Vec<ManifestPageFile>,
-    pub(super) source: PageSource,
+    pub(super) source: SnapshotPageReader,
     pub(super) listing: IncrementalSnapshotMetadata,
 }
 
-impl SnapshotPlan {
+impl IncrementalSnapshotPlan {
     fn new(
         parts: Vec<ManifestPageFile>,
-        source: PageSource,
+        source: SnapshotPageReader,
         chain: Option<UnixMillis>,
         increments: u32,
-    ) -> SnapshotPlan {
+    ) -> IncrementalSnapshotPlan {
         let listing = IncrementalSnapshotMetadata {
             version: VERSION,
             chain,
             increments,
             pages: source.listed().clone(),
         };
-        SnapshotPlan {
+        IncrementalSnapshotPlan {
             parts,
             source,
             listing,
@@ -89,16 +89,20 @@ fn is_worth_it(stored_pages: u64, live_pages: u64) -> bool {
     stored_pages <= live_pages + live_pages / 2
 }
 
-impl AuroraAgentHost {
+impl AuroraAgentContext {
     /// Plans an incremental snapshot below `prefix` if that works, and otherwise a full one.
     pub(super) async fn plan_snapshot(
         &self,
         snapshot: &ClusterSnapshot,
-        view: &Arc<VolumeView>,
+        view: &Arc<VolumeReadView>,
         prefix: &str,
-    ) -> Result<SnapshotPlan, VolumeCopyError> {
+    ) -> Result<IncrementalSnapshotPlan, VolumeCopyError> {
         let cluster = &snapshot.cluster_resource_id;
-        let backup = self.base.catalog.view().read::<ClusterBackup>(cluster)?;
+        let backup = self
+            .base
+            .catalog
+            .view()
+            .read::<ClusterContinuousBackup>(cluster)?;
         let chain = backup.and_then(|backup| Some(backup.record.open_chain()?.since));
         if let Some(chain) = chain {
             match self
@@ -113,17 +117,17 @@ impl AuroraAgentHost {
             }
         }
         let view = view.clone();
-        let source = blocking(move || Ok(PageSource::new(view)?)).await?;
-        Ok(SnapshotPlan::new(Vec::new(), source, chain, 0))
+        let source = blocking(move || Ok(SnapshotPageReader::new(view)?)).await?;
+        Ok(IncrementalSnapshotPlan::new(Vec::new(), source, chain, 0))
     }
 
     async fn plan_increment(
         &self,
         new: &ClusterSnapshot,
-        view: Arc<VolumeView>,
+        view: Arc<VolumeReadView>,
         prefix: &str,
         chain: UnixMillis,
-    ) -> Result<Option<SnapshotPlan>, VolumeCopyError> {
+    ) -> Result<Option<IncrementalSnapshotPlan>, VolumeCopyError> {
         let archive = self.archive_or_error()?;
         let is_own = |snapshot: &ClusterSnapshot| {
             snapshot.cluster_resource_id == new.cluster_resource_id
@@ -150,7 +154,8 @@ impl AuroraAgentHost {
         {
             return Ok(None);
         }
-        let source = blocking(move || Ok(PageSource::changed(view, lsn, &listing.pages)?)).await?;
+        let source =
+            blocking(move || Ok(SnapshotPageReader::changed(view, lsn, &listing.pages)?)).await?;
         let stored: u64 = parts.iter().map(|part| part.pages).sum();
         if !is_worth_it(stored + source.pages(), source.listed().pages()) {
             return Ok(None);
@@ -167,7 +172,7 @@ impl AuroraAgentHost {
             archive.copy(&part.object, &copy).await?;
             part.object = copy;
         }
-        Ok(Some(SnapshotPlan::new(
+        Ok(Some(IncrementalSnapshotPlan::new(
             parts,
             source,
             Some(chain),

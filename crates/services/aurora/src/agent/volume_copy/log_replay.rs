@@ -5,16 +5,16 @@
 
 use quorate_base::UnixMillis;
 use quorate_cipher::ScratchFile;
-use quorate_rds::clusters::model::{LogRun, RestoreSource};
+use quorate_rds::clusters::model::{ClusterRestoreSource, VolumeLogFileSeries};
 use quorate_volume::protocol::{Lsn, VolumeId};
-use quorate_volume::redo::{RedoEntry, RedoReader};
+use quorate_volume::redo::{RedoFileEntry, RedoFileReader};
 
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::page_rebuild::RebuiltPageSink;
 
 /// The point at which a restore stops applying archived log.
 #[derive(Debug, Clone, Copy)]
-enum RestoreTarget {
+enum LogReplayTarget {
     /// The restore stops at the archived log's last timestamp entry at or before this time.
     Time(UnixMillis),
     /// The restore stops at the consistency point with this LSN, which may lie between two of the log's timestamp entries.
@@ -24,14 +24,14 @@ enum RestoreTarget {
 /// The log that a restore needs.
 pub(in crate::agent) struct LogToApply<'a> {
     volume: VolumeId,
-    to: RestoreTarget,
-    runs: &'a [LogRun],
+    to: LogReplayTarget,
+    runs: &'a [VolumeLogFileSeries],
     pub(super) groups: u32,
 }
 
 impl<'a> LogToApply<'a> {
-    pub(super) fn of(source: &'a RestoreSource) -> Option<LogToApply<'a>> {
-        let RestoreSource::Time {
+    pub(super) fn of(source: &'a ClusterRestoreSource) -> Option<LogToApply<'a>> {
+        let ClusterRestoreSource::Time {
             resource_id,
             to,
             runs,
@@ -43,17 +43,21 @@ impl<'a> LogToApply<'a> {
         };
         Some(LogToApply {
             volume: VolumeId(resource_id.clone()),
-            to: RestoreTarget::Time(*to),
+            to: LogReplayTarget::Time(*to),
             runs,
             groups: *groups,
         })
     }
 
     /// The archived log up to an LSN, for a destination without protection groups, such as a trial restore's scratch file.
-    pub(in crate::agent) fn up_to(volume: VolumeId, to: Lsn, runs: &'a [LogRun]) -> LogToApply<'a> {
+    pub(in crate::agent) fn up_to(
+        volume: VolumeId,
+        to: Lsn,
+        runs: &'a [VolumeLogFileSeries],
+    ) -> LogToApply<'a> {
         LogToApply {
             volume,
-            to: RestoreTarget::Lsn(to),
+            to: LogReplayTarget::Lsn(to),
             runs,
             groups: 0,
         }
@@ -66,7 +70,8 @@ impl<'a> LogToApply<'a> {
 
     /// The archive names of the log files that the restore applies, in order. Each comes with its sequence number in its folder.
     pub(super) fn names(&self) -> impl Iterator<Item = (String, u64)> {
-        let of_run = |run: &'a LogRun| (0..run.files).map(|number| (run.file(number), number));
+        let of_run =
+            |run: &'a VolumeLogFileSeries| (0..run.files).map(|number| (run.file(number), number));
         self.runs.iter().flat_map(of_run)
     }
 }
@@ -75,7 +80,7 @@ impl<'a> LogToApply<'a> {
 pub(super) struct LogReplayProgress {
     volume: VolumeId,
     page_bytes: u32,
-    to: RestoreTarget,
+    to: LogReplayTarget,
     /// The base snapshot's LSN.
     base: Lsn,
     /// The LSN up to which log files were read.
@@ -112,9 +117,9 @@ impl LogReplayProgress {
         number: u64,
     ) -> Result<(T, LogReplayProgress), VolumeCopyError> {
         let wanted = self.inspect(file, number)?;
-        let mut log = RedoReader::new(file.reader())?;
+        let mut log = RedoFileReader::new(file.reader())?;
         while let Some(entry) = log.next_entry()? {
-            let RedoEntry::Record(record) = entry else {
+            let RedoFileEntry::Record(record) = entry else {
                 continue;
             };
             let lsn = record.header.lsn;
@@ -127,7 +132,7 @@ impl LogReplayProgress {
 
     /// Validates a whole archived log file, and returns the LSN up to which the restore must apply it, if any.
     fn inspect(&mut self, file: &ScratchFile, number: u64) -> Result<Option<Lsn>, VolumeCopyError> {
-        let mut log = RedoReader::new(file.reader())?;
+        let mut log = RedoFileReader::new(file.reader())?;
         let header = log.header();
         let wrong = |what: &str| {
             Err(VolumeCopyError::Log(format!(
@@ -145,13 +150,13 @@ impl LogReplayProgress {
         }
         let mut wanted = None;
         while let Some(entry) = log.next_entry()? {
-            let RedoEntry::TimeMark(time_mark) = entry else {
+            let RedoFileEntry::TimeMark(time_mark) = entry else {
                 continue;
             };
             self.read = Some(time_mark.lsn);
             match self.to {
-                RestoreTarget::Time(to) if time_mark.at > to => self.is_over = true,
-                RestoreTarget::Lsn(to) if time_mark.lsn >= to => {
+                LogReplayTarget::Time(to) if time_mark.at > to => self.is_over = true,
+                LogReplayTarget::Lsn(to) if time_mark.lsn >= to => {
                     (wanted, self.is_over) = (Some(to), true)
                 }
                 _ if !self.is_over => wanted = Some(time_mark.lsn),
@@ -176,26 +181,28 @@ impl LogReplayProgress {
 
 #[cfg(test)]
 mod tests {
-    use quorate_volume::protocol::{PageChange, PageId, RecordHeader, RedoRecord, VolumeEpoch};
-    use quorate_volume::redo::{LsnTimestamp, RedoHeader, RedoWriter};
+    use quorate_volume::protocol::{
+        PageChange, PageId, RecordLogPosition, RedoRecord, VolumeEpoch,
+    };
+    use quorate_volume::redo::{LsnTimestamp, RedoFileHeader, RedoFileWriter};
 
     use super::*;
 
     const VOLUME: &str = "cluster-TEST";
 
-    fn source(to: u64, ends: &[u64]) -> RestoreSource {
-        let run = |(number, end): (usize, &u64)| LogRun {
+    fn source(to: u64, ends: &[u64]) -> ClusterRestoreSource {
+        let run = |(number, end): (usize, &u64)| VolumeLogFileSeries {
             folder: format!("run{number}"),
             after: Lsn(if number == 0 { 10 } else { ends[number - 1] }),
             end: Lsn(*end),
             files: 1,
         };
-        RestoreSource::Time {
+        ClusterRestoreSource::Time {
             id: "c".into(),
             resource_id: VOLUME.into(),
             to: UnixMillis(to),
             base: "b".into(),
-            image: quorate_rds::clusters::model::SnapshotImage {
+            image: quorate_rds::clusters::model::SnapshotArchiveLayout {
                 folder: String::new(),
                 manifest: String::new(),
                 page_bytes: 8_192,
@@ -211,7 +218,7 @@ mod tests {
 
     /// A test log file with one record and one timestamp for each LSN. The timestamp is ten times the LSN.
     fn file(volume: &str, after: u64, end: u64) -> ScratchFile {
-        let header = RedoHeader {
+        let header = RedoFileHeader {
             compresses: true,
             volume: VolumeId(volume.into()),
             page_bytes: 8_192,
@@ -220,9 +227,9 @@ mod tests {
             after: Lsn(after),
         };
         let file = ScratchFile::new_in(&std::env::temp_dir()).unwrap();
-        let mut writer = RedoWriter::new(file, &header).unwrap();
+        let mut writer = RedoFileWriter::new(file, &header).unwrap();
         for lsn in after + 1..=end {
-            let header = RecordHeader {
+            let header = RecordLogPosition {
                 lsn: Lsn(lsn),
                 previous: Lsn(lsn - 1),
                 epoch: VolumeEpoch(1),
@@ -233,12 +240,12 @@ mod tests {
                 page: PageId(0),
                 change: PageChange::Mark,
             };
-            writer.put(&RedoEntry::Record(record)).unwrap();
+            writer.put(&RedoFileEntry::Record(record)).unwrap();
             let time_mark = LsnTimestamp {
                 lsn: Lsn(lsn),
                 at: UnixMillis(lsn * 10),
             };
-            writer.put(&RedoEntry::TimeMark(time_mark)).unwrap();
+            writer.put(&RedoFileEntry::TimeMark(time_mark)).unwrap();
         }
         writer.finish().unwrap()
     }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use quorate_archive::{ObjectInfo, ObjectName};
+use quorate_archive::{ObjectFingerprint, ObjectName};
 use quorate_rds::model::PasswordVerifier;
 use quorate_volume::protocol::Lsn;
 
@@ -38,7 +38,7 @@ pub(super) struct SnapshotManifest {
 pub(super) struct ManifestPageFile {
     pub(super) object: ObjectName,
     pub(super) pages: u64,
-    pub(super) info: ObjectInfo,
+    pub(super) info: ObjectFingerprint,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -11,9 +11,9 @@ use quorate_base::Epoch;
 use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::{model, transitions};
 use quorate_volume::protocol::{VolumeEpoch, VolumeId};
-use quorate_volume::{OpenOptions, Volume, VolumeLayout, VolumeView};
+use quorate_volume::{VolumeLayout, VolumeOpenOptions, VolumeReadView, WritableVolume};
 
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_layout::layout_of;
@@ -38,7 +38,7 @@ impl Drop for AbortOnDrop {
     }
 }
 
-impl AuroraAgentHost {
+impl AuroraAgentContext {
     fn transfer_layout(&self, volume: &VolumeId) -> Result<VolumeLayout, VolumeCopyError> {
         let layout = layout_of(self.base.catalog.view(), volume)?;
         layout.ok_or(VolumeCopyError::Late("the volume is not placed"))
@@ -50,7 +50,7 @@ impl AuroraAgentHost {
         self: &Arc<Self>,
         volume: &VolumeId,
         epoch: Option<Epoch>,
-    ) -> Result<(Arc<VolumeView>, AbortOnDrop), VolumeCopyError> {
+    ) -> Result<(Arc<VolumeReadView>, AbortOnDrop), VolumeCopyError> {
         // Keep the volume open until the read snapshot exists, so that segments learn the complete LSN.
         let _opened = match epoch {
             Some(epoch) => Some(self.open_volume(volume, epoch).await?),
@@ -86,8 +86,8 @@ impl AuroraAgentHost {
         self: &Arc<Self>,
         id: u64,
         volume: &VolumeId,
-    ) -> Result<(Arc<VolumeView>, AbortOnDrop), VolumeCopyError> {
-        let view = VolumeView::open_acknowledged(
+    ) -> Result<(Arc<VolumeReadView>, AbortOnDrop), VolumeCopyError> {
+        let view = VolumeReadView::open_acknowledged(
             self.caller.clone(),
             self.transfer_layout(volume)?,
             self.base.config.node.clone(),
@@ -105,15 +105,15 @@ impl AuroraAgentHost {
         self: &Arc<Self>,
         volume: &VolumeId,
         epoch: Epoch,
-    ) -> Result<(Arc<Volume>, AbortOnDrop), VolumeCopyError> {
-        let options = OpenOptions {
+    ) -> Result<(Arc<WritableVolume>, AbortOnDrop), VolumeCopyError> {
+        let options = VolumeOpenOptions {
             own: self.base.config.node.clone(),
             epoch: VolumeEpoch(epoch.0),
             cache_bytes: CACHE_BYTES,
         };
         let layout = self.transfer_layout(volume)?;
         let groups = layout.groups.len();
-        let opening = Volume::open(self.caller.clone(), layout, &options, drop);
+        let opening = WritableVolume::open(self.caller.clone(), layout, &options, drop);
         let opened = tokio::time::timeout(OPEN_WITHIN, opening).await;
         let late = |_| VolumeCopyError::Late("too few segments of the volume answer");
         let volume_open = Arc::new(opened.map_err(late)??);

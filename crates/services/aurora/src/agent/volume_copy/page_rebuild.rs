@@ -7,11 +7,11 @@ use bytes::Bytes;
 
 use quorate_archive::Archive;
 use quorate_cipher::ScratchFile;
-use quorate_rds::clusters::model::SnapshotImage;
-use quorate_volume::image::{ImageFileReader, PageSink};
+use quorate_rds::clusters::model::SnapshotArchiveLayout;
+use quorate_volume::image::{PageImageFileReader, VolumePageImporter};
 use quorate_volume::protocol::{PageId, RedoRecord};
 
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::log_replay::{LogReplayProgress, LogToApply};
 use crate::agent::volume_copy::manifest::SnapshotManifest;
@@ -28,17 +28,17 @@ pub(in crate::agent) trait RebuiltPageSink: Send + 'static {
     fn apply(&mut self, record: RedoRecord) -> Result<(), VolumeCopyError>;
 }
 
-impl RebuiltPageSink for PageSink {
+impl RebuiltPageSink for VolumePageImporter {
     fn page_bytes(&self) -> usize {
-        PageSink::page_bytes(self)
+        VolumePageImporter::page_bytes(self)
     }
 
     fn put(&mut self, page: PageId, bytes: Bytes) -> Result<(), VolumeCopyError> {
-        Ok(PageSink::put(self, page, bytes)?)
+        Ok(VolumePageImporter::put(self, page, bytes)?)
     }
 
     fn apply(&mut self, record: RedoRecord) -> Result<(), VolumeCopyError> {
-        Ok(PageSink::apply(self, record)?)
+        Ok(VolumePageImporter::apply(self, record)?)
     }
 }
 
@@ -52,8 +52,8 @@ pub(in crate::agent) struct PageRebuilder<'a> {
 
 impl<'a> PageRebuilder<'a> {
     pub(in crate::agent) async fn open(
-        host: &'a AuroraAgentHost,
-        image: &SnapshotImage,
+        host: &'a AuroraAgentContext,
+        image: &SnapshotArchiveLayout,
     ) -> Result<PageRebuilder<'a>, VolumeCopyError> {
         let archive = host.archive_or_error()?;
         let place = &host.config.transfers;
@@ -119,7 +119,7 @@ fn put_part<T: RebuiltPageSink>(
     file: &ScratchFile,
     pages: u64,
 ) -> Result<T, VolumeCopyError> {
-    let mut part = ImageFileReader::new(file.reader())?;
+    let mut part = PageImageFileReader::new(file.reader())?;
     if part.page_bytes() as usize != target.page_bytes() {
         let why = "its page size differs from the volume's";
         return Err(VolumeCopyError::Manifest(String::from(why)));

@@ -2,10 +2,12 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, StoredRecord, Txn, retry};
-use quorate_rds::clusters::model::{AttemptOwner, Cluster, ClusterSnapshot, VolumeCopyAttempt};
+use quorate_rds::clusters::model::{
+    Cluster, ClusterSnapshot, VolumeCopyAttempt, VolumeCopyAttemptId,
+};
 use quorate_rds::clusters::transitions;
 
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
 use crate::agent::volume_copy::error::VolumeCopyError;
 
@@ -18,7 +20,7 @@ pub(super) enum VolumeCopyPurpose {
     Restore(String),
 }
 
-impl AuroraAgentHost {
+impl AuroraAgentContext {
     /// Applies `change` to the current attempt at a snapshot or restore. Returns the resulting attempt, if this node still owns
     /// it.
     pub(super) async fn change_attempt(
@@ -80,7 +82,7 @@ impl AuroraAgentHost {
     pub(super) async fn note_progress(
         &self,
         subject: &VolumeCopyPurpose,
-        run: AttemptOwner,
+        run: VolumeCopyAttemptId,
         done: u64,
         total: u64,
     ) -> Result<(), VolumeCopyError> {
@@ -100,7 +102,7 @@ impl AuroraAgentHost {
     pub(super) async fn note_failure(
         &self,
         subject: &VolumeCopyPurpose,
-        run: AttemptOwner,
+        run: VolumeCopyAttemptId,
         why: &VolumeCopyError,
     ) -> Result<(), CatalogError> {
         let why = why.to_string();

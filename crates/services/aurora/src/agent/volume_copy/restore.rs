@@ -5,15 +5,16 @@ use std::sync::Arc;
 use quorate_base::UnixMillis;
 use quorate_control::CatalogError;
 use quorate_rds::clusters::model::{
-    AttemptOwner, ClusterRestore, RestoreSource, SnapshotImage, VolumeCopyAttempt,
+    ClusterRestore, ClusterRestoreSource, SnapshotArchiveLayout, VolumeCopyAttempt,
+    VolumeCopyAttemptId,
 };
 use quorate_rds::clusters::transitions;
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::EventCategory;
-use quorate_volume::image::{PageSink, PageSource};
+use quorate_volume::image::{SnapshotPageReader, VolumePageImporter};
 use quorate_volume::protocol::VolumeId;
 
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::log_replay::LogToApply;
@@ -25,20 +26,20 @@ const NOTE_EVERY: u32 = 32;
 
 /// One running attempt to restore an Aurora cluster's volume.
 pub(super) struct VolumeRestoreAttempt<'a> {
-    pub(super) host: &'a Arc<AuroraAgentHost>,
+    pub(super) host: &'a Arc<AuroraAgentContext>,
     pub(super) subject: &'a VolumeCopyPurpose,
-    pub(super) run: AttemptOwner,
+    pub(super) run: VolumeCopyAttemptId,
     pub(super) volume: VolumeId,
 }
 
-impl AuroraAgentHost {
+impl AuroraAgentContext {
     /// Runs one attempt to restore a cluster's volume, and records its completion in the catalog.
     pub(super) async fn fill_volume(
         self: &Arc<Self>,
         subject: &VolumeCopyPurpose,
         restore: &ClusterRestore,
         attempt: &VolumeCopyAttempt,
-        run: AttemptOwner,
+        run: VolumeCopyAttemptId,
     ) -> Result<(), VolumeCopyError> {
         let VolumeCopyPurpose::Restore(resource_id) = subject else {
             return Err(VolumeCopyError::Overruled);
@@ -51,16 +52,16 @@ impl AuroraAgentHost {
         };
         if restore.holds_files {
             match &restore.from {
-                RestoreSource::Snapshot { image, .. } => {
+                ClusterRestoreSource::Snapshot { image, .. } => {
                     let missing = || VolumeCopyError::Manifest(String::from("there is none"));
                     let image = image.as_ref().ok_or_else(missing)?;
                     filling.fill_from_archive(image, None, attempt).await?;
                 }
-                RestoreSource::Time { image, .. } => {
+                ClusterRestoreSource::Time { image, .. } => {
                     let log = LogToApply::of(&restore.from);
                     filling.fill_from_archive(image, log, attempt).await?;
                 }
-                RestoreSource::Cluster {
+                ClusterRestoreSource::Cluster {
                     resource_id,
                     shares_pages,
                     ..
@@ -81,13 +82,13 @@ impl AuroraAgentHost {
     async fn note_restored(
         &self,
         resource_id: &str,
-        run: AttemptOwner,
+        run: VolumeCopyAttemptId,
         restore: &ClusterRestore,
     ) -> Result<(), VolumeCopyError> {
         let message = match &restore.from {
-            RestoreSource::Snapshot { id, .. } => format!("Restored from snapshot {id}"),
-            RestoreSource::Cluster { id, .. } => format!("Restored from DB cluster {id}"),
-            RestoreSource::Time { id, to, .. } => {
+            ClusterRestoreSource::Snapshot { id, .. } => format!("Restored from snapshot {id}"),
+            ClusterRestoreSource::Cluster { id, .. } => format!("Restored from DB cluster {id}"),
+            ClusterRestoreSource::Time { id, to, .. } => {
                 format!("Restored from DB cluster {id} as it was at {to}")
             }
         };
@@ -119,18 +120,18 @@ impl VolumeRestoreAttempt<'_> {
         &self,
         attempt: &VolumeCopyAttempt,
         groups: u32,
-    ) -> Result<(PageSink, super::open_volumes::AbortOnDrop), VolumeCopyError> {
+    ) -> Result<(VolumePageImporter, super::open_volumes::AbortOnDrop), VolumeCopyError> {
         let epoch = attempt.filling_epoch.ok_or(VolumeCopyError::Overruled)?;
         retry_without_quorum(|| self.host.want_groups(&self.volume, groups)).await?;
         let (volume, following) = self.host.open_volume(&self.volume, epoch).await?;
         let (present, _) = self.host.open_view(&self.volume, None).await?;
-        let sink = blocking(move || Ok(PageSink::new(volume, &present)?)).await?;
+        let sink = blocking(move || Ok(VolumePageImporter::new(volume, &present)?)).await?;
         Ok((sink, following))
     }
 
     async fn fill_from_archive(
         &self,
-        image: &SnapshotImage,
+        image: &SnapshotArchiveLayout,
         log: Option<LogToApply<'_>>,
         attempt: &VolumeCopyAttempt,
     ) -> Result<(), VolumeCopyError> {
@@ -151,7 +152,7 @@ impl VolumeRestoreAttempt<'_> {
         let groups = u32::try_from(view.groups().len()).expect("groups are counted in 32 bits");
         let (mut sink, _following) = self.sink(attempt, groups).await?;
         tracing::info!(volume = %self.volume, from = %source, lsn = %view.at(), "a volume is copied");
-        let mut source = blocking(move || Ok(PageSource::new(view)?)).await?;
+        let mut source = blocking(move || Ok(SnapshotPageReader::new(view)?)).await?;
         loop {
             let is_over;
             (source, sink, is_over) = blocking(move || copy_batch(source, sink)).await?;
@@ -170,9 +171,9 @@ impl VolumeRestoreAttempt<'_> {
 
 /// Copies a batch of pages, and returns whether it was the last.
 fn copy_batch(
-    mut source: PageSource,
-    mut sink: PageSink,
-) -> Result<(PageSource, PageSink, bool), VolumeCopyError> {
+    mut source: SnapshotPageReader,
+    mut sink: VolumePageImporter,
+) -> Result<(SnapshotPageReader, VolumePageImporter, bool), VolumeCopyError> {
     for _ in 0..NOTE_EVERY {
         let Some(pages) = source.next_pages()? else {
             return Ok((source, sink, true));

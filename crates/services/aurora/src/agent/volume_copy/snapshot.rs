@@ -11,16 +11,16 @@ use quorate_base::UnixMillis;
 use quorate_cipher::ScratchFile;
 use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::model::{
-    AttemptOwner, ClusterSnapshot, SnapshotImage, VolumeCopyAttempt,
+    ClusterSnapshot, SnapshotArchiveLayout, VolumeCopyAttempt, VolumeCopyAttemptId,
 };
 use quorate_rds::clusters::transitions;
 use quorate_rds::events::snapshot_event;
 use quorate_rds::model::EventCategory;
-use quorate_volume::image::{ImageFileError, ImageFileWriter, PageSource};
+use quorate_volume::image::{PageImageFileError, PageImageFileWriter, SnapshotPageReader};
 use quorate_volume::protocol::{PageId, VolumeId};
-use quorate_volume::{PageDevice, VolumeView};
+use quorate_volume::{PageDevice, VolumeReadView};
 
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::manifest::{ManifestPageFile, SnapshotManifest};
@@ -32,14 +32,14 @@ const PART_BYTES: u64 = 64 << 20;
 const PARTS_WAITING_MAX: usize = 1;
 
 /// A local file of snapshot pages that awaits upload.
-struct ClosedPageFile {
+struct PageFileAwaitingUpload {
     file: ScratchFile,
     pages: u64,
     /// The total number of pages read when this file was closed.
     pages_read: u64,
 }
 
-impl AuroraAgentHost {
+impl AuroraAgentContext {
     /// Runs one attempt to take a cluster snapshot, and records its completion in the catalog.
     pub(super) async fn take_snapshot(
         self: &Arc<Self>,
@@ -47,7 +47,7 @@ impl AuroraAgentHost {
         id: &str,
         snapshot: &ClusterSnapshot,
         attempt: &VolumeCopyAttempt,
-        run: AttemptOwner,
+        run: VolumeCopyAttemptId,
     ) -> Result<(), VolumeCopyError> {
         let archive = self.archive_or_error()?;
         let volume = VolumeId(snapshot.cluster_resource_id.clone());
@@ -81,7 +81,7 @@ impl AuroraAgentHost {
         let name: ObjectName = format!("{prefix}/manifest.json").parse()?;
         plan.listing.store(archive, &name).await?;
         self.store_manifest(archive, &name, &manifest).await?;
-        let image = SnapshotImage {
+        let image = SnapshotArchiveLayout {
             folder,
             manifest: name.to_string(),
             page_bytes: manifest.page_bytes,
@@ -101,7 +101,7 @@ impl AuroraAgentHost {
     fn describe(
         &self,
         snapshot: &ClusterSnapshot,
-        view: &VolumeView,
+        view: &VolumeReadView,
     ) -> Result<SnapshotManifest, VolumeCopyError> {
         let settings = &snapshot.settings;
         let page_bytes = u32::try_from(view.page_bytes()).expect("pages are small");
@@ -133,8 +133,8 @@ impl AuroraAgentHost {
     async fn note_taken(
         &self,
         subject: &VolumeCopyPurpose,
-        run: AttemptOwner,
-        image: &SnapshotImage,
+        run: VolumeCopyAttemptId,
+        image: &SnapshotArchiveLayout,
     ) -> Result<(), VolumeCopyError> {
         let VolumeCopyPurpose::Snapshot(id, resource_id) = subject else {
             return Err(VolumeCopyError::Overruled);
@@ -165,10 +165,10 @@ impl AuroraAgentHost {
 /// Copies all of a volume snapshot's pages into local files, and sends each file to `sender` for upload. It blocks, and ends early
 /// if the receiver is gone.
 fn read_parts(
-    mut source: PageSource,
+    mut source: SnapshotPageReader,
     page_bytes: u32,
     place: PathBuf,
-    sender: mpsc::Sender<ClosedPageFile>,
+    sender: mpsc::Sender<PageFileAwaitingUpload>,
 ) -> Result<(), VolumeCopyError> {
     let send = |part| {
         sender
@@ -196,15 +196,15 @@ fn read_parts(
 }
 
 /// A page file that is being written. It is deleted when dropped.
-struct OpenPageFile(ImageFileWriter<BufWriter<ScratchFile>>);
+struct OpenPageFile(PageImageFileWriter<BufWriter<ScratchFile>>);
 
 impl OpenPageFile {
     fn new(place: &Path, page_bytes: u32) -> Result<OpenPageFile, VolumeCopyError> {
         let file = BufWriter::with_capacity(1 << 16, ScratchFile::new_in(place)?);
-        Ok(OpenPageFile(ImageFileWriter::new(file, page_bytes)?))
+        Ok(OpenPageFile(PageImageFileWriter::new(file, page_bytes)?))
     }
 
-    fn put(&mut self, page: PageId, bytes: &[u8]) -> Result<(), ImageFileError> {
+    fn put(&mut self, page: PageId, bytes: &[u8]) -> Result<(), PageImageFileError> {
         self.0.put(page, bytes)
     }
 
@@ -212,10 +212,10 @@ impl OpenPageFile {
         self.0.bytes() >= PART_BYTES
     }
 
-    fn finish(self, pages_read: u64) -> Result<ClosedPageFile, VolumeCopyError> {
+    fn finish(self, pages_read: u64) -> Result<PageFileAwaitingUpload, VolumeCopyError> {
         let pages = self.0.pages();
         let file = self.0.finish()?.into_inner();
-        Ok(ClosedPageFile {
+        Ok(PageFileAwaitingUpload {
             file: file.map_err(|e| VolumeCopyError::Io(e.into_error()))?,
             pages,
             pages_read,

@@ -8,10 +8,12 @@ use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, StoredRecord, next_tick};
-use quorate_rds::clusters::model::{AttemptOwner, Cluster, ClusterSnapshot, VolumeCopyAttempt};
-use quorate_rds::model::{DesiredState, SnapshotStatus};
+use quorate_rds::clusters::model::{
+    Cluster, ClusterSnapshot, VolumeCopyAttempt, VolumeCopyAttemptId,
+};
+use quorate_rds::model::{DesiredInstanceState, SnapshotStatus};
 
-use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::progress::VolumeCopyPurpose;
 
@@ -26,7 +28,7 @@ enum VolumeCopyJob {
 }
 
 /// Runs the snapshots and restores that the catalog assigns to this node, forever, and cancels superseded attempts.
-pub(in crate::agent) async fn run(host: Arc<AuroraAgentHost>) {
+pub(in crate::agent) async fn run(host: Arc<AuroraAgentContext>) {
     clear(&host);
     let mut wakeup = host.base.catalog.view().watch(&[String::from("rds/")]);
     let mut running: BTreeMap<(VolumeCopyPurpose, u32), JoinSet<()>> = BTreeMap::new();
@@ -55,7 +57,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraAgentHost>) {
 }
 
 /// Creates an empty folder for temporary transfer files, discarding those from before the agent restarted.
-fn clear(host: &AuroraAgentHost) {
+fn clear(host: &AuroraAgentContext) {
     let folder = &host.config.transfers;
     let cleared = match std::fs::remove_dir_all(folder) {
         Err(e) if e.kind() != std::io::ErrorKind::NotFound => Err(e),
@@ -68,7 +70,7 @@ fn clear(host: &AuroraAgentHost) {
 
 /// The snapshot and restore attempts that the catalog assigns to this node.
 fn wanted(
-    host: &AuroraAgentHost,
+    host: &AuroraAgentContext,
 ) -> Result<BTreeMap<(VolumeCopyPurpose, u32), VolumeCopyJob>, CatalogError> {
     let view = host.base.catalog.view();
     let own = |attempt: Option<&VolumeCopyAttempt>| {
@@ -86,7 +88,7 @@ fn wanted(
         }
     }
     for stored in view.select(|cluster: &Cluster| cluster.restore.is_some())? {
-        let is_open = stored.record.desired == DesiredState::Running;
+        let is_open = stored.record.desired == DesiredInstanceState::Running;
         let restore = stored.record.restore.as_ref().filter(|_| is_open);
         if let Some(number) = own(restore.and_then(|r| r.attempt.as_ref())) {
             let subject = VolumeCopyPurpose::Restore(stored.record.resource_id.clone());
@@ -97,12 +99,12 @@ fn wanted(
 }
 
 async fn attempt(
-    host: Arc<AuroraAgentHost>,
+    host: Arc<AuroraAgentContext>,
     subject: VolumeCopyPurpose,
     number: u32,
     work: VolumeCopyJob,
 ) {
-    let run = AttemptOwner {
+    let run = VolumeCopyAttemptId {
         number,
         run: host.run,
     };
@@ -143,12 +145,12 @@ async fn attempt(
     }
 }
 
-impl AuroraAgentHost {
+impl AuroraAgentContext {
     /// Claims a snapshot or restore attempt in the catalog. None if it has ended, or another agent process claimed it.
     async fn claim_attempt(
         &self,
         subject: &VolumeCopyPurpose,
-        run: AttemptOwner,
+        run: VolumeCopyAttemptId,
     ) -> Result<Option<VolumeCopyAttempt>, CatalogError> {
         let change = |attempt: &VolumeCopyAttempt| {
             let next = attempt.claimed_by(run.run, UnixMillis::now());
@@ -163,7 +165,7 @@ impl AuroraAgentHost {
         subject: &VolumeCopyPurpose,
         work: &VolumeCopyJob,
         attempt: &VolumeCopyAttempt,
-        run: AttemptOwner,
+        run: VolumeCopyAttemptId,
     ) -> Result<(), VolumeCopyError> {
         match work {
             VolumeCopyJob::Snapshot(snapshot) => {
@@ -182,7 +184,7 @@ impl AuroraAgentHost {
     async fn report_failure(
         &self,
         subject: &VolumeCopyPurpose,
-        run: AttemptOwner,
+        run: VolumeCopyAttemptId,
         why: &VolumeCopyError,
     ) {
         while let Err(e) = self.note_failure(subject, run, why).await {

@@ -3,12 +3,13 @@
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    AttemptOwner, AutoPauseState, ClusterBackup, ClusterSnapshot, LogChain, LogRun,
-    SERVERLESS_CLASS, ServerlessCapacity, ServerlessScaling, SnapshotImage, VolumeCopyAttempt,
+    AutoPauseState, CapacityInHalfAcus, ClusterContinuousBackup, ClusterSnapshot, SERVERLESS_CLASS,
+    ServerlessScaling, SnapshotArchiveLayout, VolumeCopyAttempt, VolumeCopyAttemptId,
+    VolumeLogChain, VolumeLogFileSeries,
 };
 use quorate_rds::clusters::transitions;
 use quorate_rds::model::SnapshotStatus;
-use quorate_rds::model::{DesiredState, MemberState};
+use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState};
 use quorate_volume::protocol::Lsn;
 
 use super::region::TestRegion;
@@ -18,7 +19,7 @@ const ID: &str = "cluster-TEST";
 const DAY_MS: u64 = 86_400_000;
 
 impl TestRegion {
-    async fn backup(&self) -> StoredRecord<ClusterBackup> {
+    async fn backup(&self) -> StoredRecord<ClusterContinuousBackup> {
         self.catalog.read(ID).await.unwrap().unwrap()
     }
 
@@ -26,8 +27,8 @@ impl TestRegion {
         self.catalog.view().list().unwrap()
     }
 
-    async fn change_backup(&self, change: impl Fn(&mut ClusterBackup)) {
-        let change = |backup: &mut ClusterBackup| {
+    async fn change_backup(&self, change: impl Fn(&mut ClusterContinuousBackup)) {
+        let change = |backup: &mut ClusterContinuousBackup| {
             change(backup);
             true
         };
@@ -54,7 +55,7 @@ impl TestRegion {
         let mut region = TestRegion::backed_up().await;
         region.decide().await;
         region.take(&region.bases()[0].id, 50, 3).await;
-        let due = |backup: &mut ClusterBackup| backup.trials.began = Some(ago(2));
+        let due = |backup: &mut ClusterContinuousBackup| backup.trials.began = Some(ago(2));
         region.change_backup(due).await;
         region.trial_every_ms = DAY_MS;
         region.decide().await;
@@ -67,7 +68,7 @@ impl TestRegion {
         let change = |snapshot: &mut ClusterSnapshot| {
             snapshot.status = SnapshotStatus::Available;
             snapshot.created_at = ago(days_ago);
-            snapshot.image = Some(SnapshotImage {
+            snapshot.image = Some(SnapshotArchiveLayout {
                 folder: snapshot.folder(),
                 manifest: "m".into(),
                 page_bytes: 8_192,
@@ -86,14 +87,14 @@ fn ago(days: u64) -> UnixMillis {
     UnixMillis(UnixMillis::now().0 - days * DAY_MS)
 }
 
-fn chain(days_ago: u64) -> LogChain {
-    let run = |folder: &str, after: u64, end: u64| LogRun {
+fn chain(days_ago: u64) -> VolumeLogChain {
+    let run = |folder: &str, after: u64, end: u64| VolumeLogFileSeries {
         folder: folder.into(),
         after: Lsn(after),
         end: Lsn(end),
         files: 1,
     };
-    LogChain {
+    VolumeLogChain {
         since: ago(days_ago),
         until: UnixMillis::now(),
         groups: 1,
@@ -120,7 +121,7 @@ async fn a_node_beside_the_writers_archives_and_another_one_when_it_is_lost() {
     let second = region.archiver().await;
     assert_eq!((second.number, second.is_open()), (2, true));
     assert_ne!(second.node, first.node);
-    let late = AttemptOwner { number: 1, run: 7 };
+    let late = VolumeCopyAttemptId { number: 1, run: 7 };
     let backup = region.backup().await.record;
     assert_eq!(
         transitions::log_idle(&backup, late, UnixMillis::now()),
@@ -197,7 +198,7 @@ async fn automated_backups_go_when_their_cluster_is_gone() {
     region.decide().await;
     region
         .change(|cluster| {
-            cluster.desired = DesiredState::Deleted;
+            cluster.desired = DesiredInstanceState::Deleted;
             cluster.members.clear();
         })
         .await;
@@ -214,7 +215,7 @@ async fn automated_backups_go_when_their_cluster_is_gone() {
     region.catalog.commit(txn).await.unwrap();
     region.change_backup(|backup| backup.going.clear()).await;
     region.decide_removals().await;
-    let left: Vec<StoredRecord<ClusterBackup>> = region.catalog.view().list().unwrap();
+    let left: Vec<StoredRecord<ClusterContinuousBackup>> = region.catalog.view().list().unwrap();
     assert!(left.is_empty());
 }
 
@@ -254,12 +255,12 @@ async fn a_failed_trial_is_followed_by_a_base_even_if_nothing_was_written() {
     let mut region = TestRegion::backed_up().await;
     region.decide().await;
     region.take(&region.bases()[0].id, 0, 0).await;
-    let due = |backup: &mut ClusterBackup| backup.trials.began = Some(ago(2));
+    let due = |backup: &mut ClusterContinuousBackup| backup.trials.began = Some(ago(2));
     region.change_backup(due).await;
     region.trial_every_ms = DAY_MS;
     region.decide().await;
     assert_eq!(region.bases().len(), 1);
-    let fail = |backup: &mut ClusterBackup| {
+    let fail = |backup: &mut ClusterContinuousBackup| {
         let trial = backup.trials.running.clone().unwrap();
         let failed = TrialRestoreOutcome::Failed("damaged".into());
         let end = apply_outcome(backup, &trial, &failed, UnixMillis::now());
@@ -277,7 +278,7 @@ async fn a_trial_ends_without_an_event_before_the_backups_of_its_cluster_go() {
     let region = TestRegion::on_trial().await;
     region
         .change(|cluster| {
-            cluster.desired = DesiredState::Deleted;
+            cluster.desired = DesiredInstanceState::Deleted;
             cluster.members.clear();
         })
         .await;
@@ -305,14 +306,17 @@ async fn a_paused_writer_resumes_only_if_its_last_records_never_reach_the_archiv
         region
             .change(|cluster| {
                 cluster.settings.scaling = Some(ServerlessScaling {
-                    min: ServerlessCapacity(0),
-                    max: ServerlessCapacity::STEP,
+                    min: CapacityInHalfAcus(0),
+                    max: CapacityInHalfAcus::STEP,
                     pause_after_s: 300,
                 });
                 let writer = cluster.members.get_mut("m1").unwrap();
                 writer.class = SERVERLESS_CLASS.into();
-                (writer.pause, writer.state, writer.since) =
-                    (Some(AutoPauseState::Paused), MemberState::Stopped, ago(1));
+                (writer.pause, writer.state, writer.since) = (
+                    Some(AutoPauseState::Paused),
+                    CopyLifecycleState::Stopped,
+                    ago(1),
+                );
             })
             .await;
         region.decide().await;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_base::Epoch;
 use quorate_rds::clusters::fixture::address;
-use quorate_rds::clusters::model::{ClusterOperation, ClusterStatus};
-use quorate_rds::model::MemberState;
+use quorate_rds::clusters::model::{ClusterStatus, QueuedClusterOperation};
+use quorate_rds::model::CopyLifecycleState;
 
 use super::region::{REPLACE_AFTER_MS, TestRegion, node};
 
@@ -79,7 +79,7 @@ async fn an_ordered_failover_goes_to_its_target() {
     let region = TestRegion::running(3).await;
     let to = Some("m3".to_owned());
     region
-        .change(|cluster| cluster.order = Some(ClusterOperation::Failover { to }))
+        .change(|cluster| cluster.order = Some(QueuedClusterOperation::Failover { to }))
         .await;
     region.settle().await;
     let cluster = region.cluster().await.record;
@@ -113,7 +113,7 @@ async fn endpoints_lead_away_from_a_reader_that_is_silent_and_it_moves_when_it_s
     let readers = region.endpoint("rds-cluster-ro:c").unwrap();
     assert_eq!(readers.targets, [address(3)]);
     let cluster = region.cluster().await.record;
-    assert_eq!(cluster.members["m2"].state, MemberState::Building);
+    assert_eq!(cluster.members["m2"].state, CopyLifecycleState::Building);
     assert_eq!(cluster.epoch, Epoch(1), "the writer goes on");
 
     region.lose("b-1", REPLACE_AFTER_MS);
@@ -130,7 +130,7 @@ async fn an_ordered_failover_whose_target_is_lost_is_dropped() {
     region
         .change(|cluster| {
             cluster.status = ClusterStatus::FailingOver;
-            cluster.order = Some(ClusterOperation::Failover { to: None });
+            cluster.order = Some(QueuedClusterOperation::Failover { to: None });
         })
         .await;
     region.lose("b-1", 0);

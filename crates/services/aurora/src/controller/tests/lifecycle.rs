@@ -6,7 +6,7 @@ use quorate_base::{Epoch, NodeId};
 use quorate_control::{Endpoint, StoredRecord, Txn};
 use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesiredState, VolumeRecord};
-use quorate_rds::model::{DesiredState, InstanceStatus, PasswordVerifier};
+use quorate_rds::model::{DesiredInstanceState, InstanceStatus, PasswordVerifier};
 
 use super::region::{TestRegion, new_cluster, node};
 
@@ -53,7 +53,7 @@ async fn a_cluster_stops_and_starts_at_an_epoch_of_its_own() {
     let region = TestRegion::running(2).await;
     region
         .change(|cluster| {
-            cluster.desired = DesiredState::Stopped;
+            cluster.desired = DesiredInstanceState::Stopped;
             cluster.status = ClusterStatus::Stopping;
             for member in cluster.members.values_mut() {
                 member.status = InstanceStatus::Stopping;
@@ -68,7 +68,7 @@ async fn a_cluster_stops_and_starts_at_an_epoch_of_its_own() {
     assert!(region.endpoint("rds-cluster:c").unwrap().targets.is_empty());
     region
         .change(|cluster| {
-            cluster.desired = DesiredState::Running;
+            cluster.desired = DesiredInstanceState::Running;
             cluster.status = ClusterStatus::Starting;
             for member in cluster.members.values_mut() {
                 member.status = InstanceStatus::Starting;
@@ -150,7 +150,7 @@ async fn a_deleted_cluster_goes_with_its_volume_and_endpoints() {
     let region = TestRegion::running(1).await;
     region
         .change(|cluster| {
-            cluster.desired = DesiredState::Deleted;
+            cluster.desired = DesiredInstanceState::Deleted;
             cluster.status = ClusterStatus::Deleting;
             cluster.members.get_mut("m1").unwrap().desired = MemberDesiredState::Deleted;
         })

@@ -6,9 +6,11 @@ use proptest::prelude::*;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_rds::clusters::fixture::address;
-use quorate_rds::clusters::model::{Cluster, ClusterOperation, ClusterStatus, MemberDesiredState};
+use quorate_rds::clusters::model::{
+    Cluster, ClusterStatus, MemberDesiredState, QueuedClusterOperation,
+};
 use quorate_rds::clusters::transitions;
-use quorate_rds::model::{DesiredState, InstanceStatus};
+use quorate_rds::model::{DesiredInstanceState, InstanceStatus};
 
 use super::region::{TestRegion, desire, new_cluster, node};
 
@@ -47,14 +49,14 @@ fn act() -> impl Strategy<Value = RandomWalkAction> {
 }
 
 /// The state of one randomized test of the Aurora controller: a simulated region, and its history so far.
-struct RandomWalk {
+struct RandomWalkState {
     region: TestRegion,
     /// The member and node that mounted the volume at each epoch.
     mounted: BTreeMap<Epoch, (String, NodeId)>,
     epoch: Epoch,
 }
 
-impl RandomWalk {
+impl RandomWalkState {
     async fn act(&mut self, act: &RandomWalkAction) {
         let cluster = self.region.cluster().await.record;
         match act {
@@ -78,7 +80,7 @@ impl RandomWalk {
             RandomWalkAction::GiveUp => self.give_up(&cluster),
             RandomWalkAction::Failover(n) if cluster.status == ClusterStatus::Available => {
                 let to = Some(MEMBERS[*n].to_owned());
-                let order = Some(ClusterOperation::Failover { to });
+                let order = Some(QueuedClusterOperation::Failover { to });
                 self.region
                     .change(|cluster| {
                         cluster.order = order;
@@ -88,7 +90,7 @@ impl RandomWalk {
             }
             RandomWalkAction::Stop if cluster.status == ClusterStatus::Available => {
                 self.order(
-                    DesiredState::Stopped,
+                    DesiredInstanceState::Stopped,
                     ClusterStatus::Stopping,
                     InstanceStatus::Stopping,
                 )
@@ -96,13 +98,13 @@ impl RandomWalk {
             }
             RandomWalkAction::Start if cluster.status == ClusterStatus::Stopped => {
                 self.order(
-                    DesiredState::Running,
+                    DesiredInstanceState::Running,
                     ClusterStatus::Starting,
                     InstanceStatus::Starting,
                 )
                 .await;
             }
-            RandomWalkAction::Delete(n) if cluster.desired == DesiredState::Running => {
+            RandomWalkAction::Delete(n) if cluster.desired == DesiredInstanceState::Running => {
                 let delete = |cluster: &mut Cluster| {
                     if let Some(member) = cluster.members.get_mut(MEMBERS[*n]) {
                         member.desired = MemberDesiredState::Deleted;
@@ -111,7 +113,7 @@ impl RandomWalk {
                 };
                 self.region.change(delete).await;
             }
-            RandomWalkAction::Add(n) if cluster.desired == DesiredState::Running => {
+            RandomWalkAction::Add(n) if cluster.desired == DesiredInstanceState::Running => {
                 let id = MEMBERS[*n];
                 let added = new_cluster(3).members.remove(id).unwrap();
                 let add = |cluster: &mut Cluster| {
@@ -134,7 +136,7 @@ impl RandomWalk {
 
     async fn order(
         &self,
-        desired: DesiredState,
+        desired: DesiredInstanceState,
         status: ClusterStatus,
         of_members: InstanceStatus,
     ) {
@@ -196,12 +198,12 @@ impl RandomWalk {
         self.check().await;
         let cluster = self.region.cluster().await.record;
         match cluster.desired {
-            DesiredState::Stopped => assert_eq!(cluster.status, ClusterStatus::Stopped),
+            DesiredInstanceState::Stopped => assert_eq!(cluster.status, ClusterStatus::Stopped),
             _ => assert_eq!(cluster.status, ClusterStatus::Available),
         }
         let members = || cluster.members.values();
         assert!(members().all(|m| m.desired == MemberDesiredState::Running));
-        if cluster.desired == DesiredState::Running && !cluster.members.is_empty() {
+        if cluster.desired == DesiredInstanceState::Running && !cluster.members.is_empty() {
             assert!(cluster.is_serving() && members().all(|m| cluster.runs(m)));
             assert!(members().all(|m| m.status == InstanceStatus::Available));
         }
@@ -217,7 +219,7 @@ proptest! {
     ) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
-            let mut walk = RandomWalk {
+            let mut walk = RandomWalkState {
                 region: TestRegion::running(3).await,
                 mounted: BTreeMap::from([(Epoch::FIRST, ("m1".into(), node("a-1")))]),
                 epoch: Epoch::FIRST,

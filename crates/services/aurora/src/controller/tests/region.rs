@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::{
-    Catalog, Endpoint, NodeRoster, NodeSession, NodeSessions, PlannedChange, StoredRecord, Txn,
+    Catalog, Endpoint, NodeRoster, NodeSession, NodeSessions, PlannedCatalogChange, StoredRecord,
+    Txn,
 };
 use quorate_rds::clusters::fixture;
 use quorate_rds::clusters::model::{
@@ -13,12 +14,13 @@ use quorate_rds::clusters::model::{
     MemberDesiredState, ProtectionGroup, SegmentHealth, SegmentReport, VolumeRecord, VolumeReport,
     VolumeWriterReport,
 };
-use quorate_rds::clusters::transitions::{self, MemberAtEpoch};
+use quorate_rds::clusters::transitions::{self, ClusterChangeAuthor};
 use quorate_rds::controller::ControllerConfig;
-use quorate_rds::decide::storage::StorageAutoscalingRules;
-use quorate_rds::events::ResourceOwner;
+use quorate_rds::decide::storage::StorageAutoscalingTiming;
+use quorate_rds::events::RegionAccount;
 use quorate_rds::model::{
-    DesiredState, EngineVersion, Event, HostEngineList, InstanceStatus, MemberState,
+    CopyLifecycleState, DesiredInstanceState, Event, HostEngineList, InstalledEngineVersion,
+    InstanceStatus,
 };
 use quorate_volume::protocol::{GroupIndex, Lsn, VolumeEpoch};
 
@@ -78,7 +80,7 @@ pub(super) fn new_cluster(members: u16) -> Cluster {
     for member in cluster.members.values_mut() {
         member.status = InstanceStatus::Creating;
         member.node = None;
-        member.state = MemberState::Placed;
+        member.state = CopyLifecycleState::Placed;
         member.address = None;
         member.following = None;
     }
@@ -88,7 +90,7 @@ pub(super) fn new_cluster(members: u16) -> Cluster {
 /// Stops or starts a cluster, as the API does.
 pub(super) fn desire(
     cluster: &mut Cluster,
-    desired: DesiredState,
+    desired: DesiredInstanceState,
     status: ClusterStatus,
     of_members: InstanceStatus,
 ) {
@@ -104,7 +106,7 @@ impl TestRegion {
     pub(super) async fn new(cluster: &Cluster) -> TestRegion {
         let catalog = Catalog::in_memory();
         let host = HostEngineList {
-            engines: vec![EngineVersion {
+            engines: vec![InstalledEngineVersion {
                 engine: "postgres".into(),
                 version: "15.18".into(),
             }],
@@ -288,7 +290,7 @@ impl TestRegion {
         Some(plan.what)
     }
 
-    pub(super) async fn plan(&self) -> Option<PlannedChange> {
+    pub(super) async fn plan(&self) -> Option<PlannedCatalogChange> {
         let clusters: Vec<StoredRecord<Cluster>> = self.catalog.view().list().unwrap();
         let stored = clusters.into_iter().next()?;
         let volume: Option<StoredRecord<VolumeRecord>> =
@@ -391,7 +393,7 @@ impl TestRegion {
         if self.away.contains_key(node) {
             return None;
         }
-        let at = MemberAtEpoch {
+        let at = ClusterChangeAuthor {
             member: id,
             node,
             epoch: cluster.epoch,
@@ -400,7 +402,7 @@ impl TestRegion {
         if member.desired == MemberDesiredState::Deleted {
             return transitions::member_cleaned_up(cluster, id, node);
         }
-        if cluster.desired != DesiredState::Running {
+        if cluster.desired != DesiredInstanceState::Running {
             return transitions::member_stopped(cluster, &at);
         }
         if self.gave_up.get(id) == Some(&cluster.epoch) {
@@ -425,13 +427,13 @@ impl TestRegion {
 
 fn config() -> ControllerConfig {
     ControllerConfig {
-        owner: ResourceOwner {
+        owner: RegionAccount {
             region: "us-east-1".parse().unwrap(),
             account: quorate_base::AccountId::default(),
         },
         standby_replace_after_ms: REPLACE_AFTER_MS,
         backup_trial_every_ms: 0,
         storage_gib_bytes: 1 << 30,
-        storage_growth: StorageAutoscalingRules::default(),
+        storage_growth: StorageAutoscalingTiming::default(),
     }
 }

@@ -3,11 +3,11 @@
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    AttemptOwner, ClusterRestore, ClusterSnapshot, ClusterStatus, RestoreSource, SnapshotImage,
-    VolumeCopyAttempt,
+    ClusterRestore, ClusterRestoreSource, ClusterSnapshot, ClusterStatus, SnapshotArchiveLayout,
+    VolumeCopyAttempt, VolumeCopyAttemptId,
 };
 use quorate_rds::clusters::{fixture, transitions};
-use quorate_rds::model::DesiredState;
+use quorate_rds::model::DesiredInstanceState;
 use quorate_rds::model::SnapshotStatus;
 
 use super::region::{TestRegion, new_cluster};
@@ -35,7 +35,7 @@ fn snapshot(is_final: bool) -> ClusterSnapshot {
 
 fn restore() -> ClusterRestore {
     ClusterRestore {
-        from: RestoreSource::Snapshot {
+        from: ClusterRestoreSource::Snapshot {
             id: "s".into(),
             image: None,
         },
@@ -74,11 +74,11 @@ impl TestRegion {
 fn taken(snapshot: &mut ClusterSnapshot) {
     let attempt = snapshot.attempt.clone().unwrap();
     snapshot.attempt = Some(attempt.claimed_by(7, fixture::NOW));
-    let run = AttemptOwner {
+    let run = VolumeCopyAttemptId {
         number: attempt.number,
         run: 7,
     };
-    let image = SnapshotImage {
+    let image = SnapshotArchiveLayout {
         folder: snapshot.folder(),
         manifest: "m".into(),
         page_bytes: 8_192,
@@ -135,8 +135,8 @@ async fn another_node_goes_on_when_the_first_is_lost_and_what_that_one_does_is_v
     assert_eq!(second.number, 2);
     assert_ne!(second.node, first.node);
     let stored = region.snapshot().await.record;
-    let run = AttemptOwner { number: 1, run: 7 };
-    let image = SnapshotImage {
+    let run = VolumeCopyAttemptId { number: 1, run: 7 };
+    let image = SnapshotArchiveLayout {
         folder: String::new(),
         manifest: String::new(),
         page_bytes: 1,
@@ -155,7 +155,7 @@ async fn a_deleted_cluster_goes_when_its_final_snapshot_is_there() {
     region.ask(&snapshot(true)).await;
     region
         .change(|cluster| {
-            cluster.desired = DesiredState::Deleted;
+            cluster.desired = DesiredInstanceState::Deleted;
             cluster.status = ClusterStatus::Deleting;
         })
         .await;
@@ -173,7 +173,7 @@ async fn a_deleted_cluster_stays_when_its_final_snapshot_fails() {
     let region = TestRegion::running(0).await;
     region.ask(&snapshot(true)).await;
     region
-        .change(|cluster| cluster.desired = DesiredState::Deleted)
+        .change(|cluster| cluster.desired = DesiredInstanceState::Deleted)
         .await;
     for _ in 0..5 {
         region.settle().await;
@@ -190,7 +190,7 @@ async fn a_deleted_cluster_stays_when_its_final_snapshot_fails() {
         SnapshotStatus::Failed
     );
     let cluster = region.cluster().await.record;
-    assert_eq!(cluster.desired, DesiredState::Running);
+    assert_eq!(cluster.desired, DesiredInstanceState::Running);
     assert_eq!(cluster.status, ClusterStatus::Available);
     let events = region.events().join(" ");
     assert!(events.contains("was not deleted: its final snapshot s failed: no room"));
@@ -220,7 +220,7 @@ async fn a_restored_cluster_has_no_writer_before_its_volume_is_filled() {
             let taken = transitions::restore_attempt(cluster, &attempt.node, |attempt| {
                 Some(attempt.claimed_by(7, fixture::NOW))
             });
-            let run = AttemptOwner { number: 1, run: 7 };
+            let run = VolumeCopyAttemptId { number: 1, run: 7 };
             *cluster = transitions::restored(&taken.unwrap(), run).unwrap();
         })
         .await;

@@ -1,8 +1,10 @@
 //! A cluster gets another major version: a snapshot first, then its writer's agent upgrades the data.
 
-use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus, ClusterUpgrade};
-use quorate_rds::clusters::transitions::{self, MemberAtEpoch};
-use quorate_rds::model::{InstanceStatus, MajorUpgrade, MemberState, SnapshotStatus, UpgradeStage};
+use quorate_rds::clusters::model::{Cluster, ClusterMajorUpgrade, ClusterSnapshot, ClusterStatus};
+use quorate_rds::clusters::transitions::{self, ClusterChangeAuthor};
+use quorate_rds::model::{
+    CopyLifecycleState, InstanceStatus, MajorUpgrade, MajorUpgradeStage, SnapshotStatus,
+};
 
 use super::region::TestRegion;
 
@@ -14,7 +16,7 @@ async fn region_with_upgrade() -> TestRegion {
         .change(|cluster| {
             cluster.status = ClusterStatus::Upgrading;
             cluster.pending.apply_now = true;
-            cluster.pending.upgrade = Some(ClusterUpgrade {
+            cluster.pending.upgrade = Some(ClusterMajorUpgrade {
                 major: MajorUpgrade::new("17.5".into(), None, "g17".into()),
                 member_group: Some("m17".into()),
                 is_of_restore: false,
@@ -25,7 +27,7 @@ async fn region_with_upgrade() -> TestRegion {
     region
 }
 
-async fn stage(region: &TestRegion) -> Option<UpgradeStage> {
+async fn stage(region: &TestRegion) -> Option<MajorUpgradeStage> {
     let cluster = region.cluster().await.record;
     cluster.upgrades.present.map(|upgrade| upgrade.major.stage)
 }
@@ -34,7 +36,7 @@ async fn stage(region: &TestRegion) -> Option<UpgradeStage> {
 async fn check(region: &TestRegion) {
     let checked = |cluster: &mut Cluster| {
         let upgrade = cluster.upgrades.present.as_mut().unwrap();
-        upgrade.major.stage = UpgradeStage::Checked;
+        upgrade.major.stage = MajorUpgradeStage::Checked;
     };
     region.change(checked).await;
     region.decide().await;
@@ -52,7 +54,7 @@ async fn end_snapshot(region: &TestRegion, id: &str, status: SnapshotStatus) {
 #[tokio::test]
 async fn the_data_is_saved_before_it_is_brought_over() {
     let region = region_with_upgrade().await;
-    assert_eq!(stage(&region).await, Some(UpgradeStage::Checking));
+    assert_eq!(stage(&region).await, Some(MajorUpgradeStage::Checking));
     let cluster = region.cluster().await.record;
     assert!(cluster.pending.is_empty() && !cluster.pending.apply_now);
     assert!(
@@ -62,7 +64,7 @@ async fn the_data_is_saved_before_it_is_brought_over() {
             .all(|m| m.status == InstanceStatus::Upgrading)
     );
     check(&region).await;
-    let Some(UpgradeStage::Saving(id)) = stage(&region).await else {
+    let Some(MajorUpgradeStage::Saving(id)) = stage(&region).await else {
         panic!("a snapshot comes first");
     };
     assert!(id.contains("-to-17-5-"), "{id}");
@@ -71,17 +73,17 @@ async fn the_data_is_saved_before_it_is_brought_over() {
     let bases: Vec<quorate_control::StoredRecord<ClusterSnapshot>> =
         region.catalog.view().list().unwrap();
     for base in bases.iter().filter(|base| base.id != id) {
-        assert_ne!(stage(&region).await, Some(UpgradeStage::Changing));
+        assert_ne!(stage(&region).await, Some(MajorUpgradeStage::Changing));
         end_snapshot(&region, &base.id, SnapshotStatus::Available).await;
     }
-    assert_eq!(stage(&region).await, Some(UpgradeStage::Changing));
+    assert_eq!(stage(&region).await, Some(MajorUpgradeStage::Changing));
 }
 
 #[tokio::test]
 async fn a_cluster_whose_data_cannot_be_saved_keeps_its_version() {
     let region = region_with_upgrade().await;
     check(&region).await;
-    let Some(UpgradeStage::Saving(id)) = stage(&region).await else {
+    let Some(MajorUpgradeStage::Saving(id)) = stage(&region).await else {
         panic!("a snapshot comes first");
     };
     end_snapshot(&region, &id, SnapshotStatus::Failed).await;
@@ -105,7 +107,7 @@ async fn the_later_version_begins_with_the_next_epoch() {
     let before = region.cluster().await.record;
     let writer = before.writer.clone().unwrap();
     let node = before.members[&writer].node.clone().unwrap();
-    let at = |epoch| MemberAtEpoch {
+    let at = |epoch| ClusterChangeAuthor {
         member: &writer,
         node: &node,
         epoch,
@@ -126,7 +128,7 @@ async fn the_later_version_begins_with_the_next_epoch() {
     for member in after.members.values() {
         assert_eq!(
             (member.parameter_group.as_str(), member.state),
-            ("m17", MemberState::Building)
+            ("m17", CopyLifecycleState::Building)
         );
     }
     assert_eq!(transitions::upgraded(&after, &at(after.epoch)), None);

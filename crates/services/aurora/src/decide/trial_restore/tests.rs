@@ -1,20 +1,20 @@
 //! Tests of the schedule of trial restores, and of how their results change the backup's record.
 
 use quorate_rds::clusters::fixture::node;
-use quorate_rds::clusters::model::{LogChain, SnapshotImage};
+use quorate_rds::clusters::model::{SnapshotArchiveLayout, VolumeLogChain};
 
 use super::*;
 
 const DAY_MS: u64 = 86_400_000;
 
-fn chain(after: u64, end: u64) -> LogChain {
-    let run = |after, end| LogRun {
+fn chain(after: u64, end: u64) -> VolumeLogChain {
+    let run = |after, end| VolumeLogFileSeries {
         folder: format!("from{after}"),
         after: Lsn(after),
         end: Lsn(end),
         files: 1,
     };
-    LogChain {
+    VolumeLogChain {
         since: UnixMillis(0),
         until: UnixMillis(DAY_MS),
         groups: 1,
@@ -36,7 +36,7 @@ fn trial() -> ClusterTrialRestore {
         node: node('b'),
         began: UnixMillis(DAY_MS),
         base: "new".into(),
-        image: SnapshotImage {
+        image: SnapshotArchiveLayout {
             folder: "f".into(),
             manifest: "m".into(),
             page_bytes: 8_192,
@@ -48,8 +48,8 @@ fn trial() -> ClusterTrialRestore {
     }
 }
 
-fn backup() -> ClusterBackup {
-    ClusterBackup {
+fn backup() -> ClusterContinuousBackup {
+    ClusterContinuousBackup {
         archiver: Some(VolumeCopyAttempt {
             number: 1,
             node: node('c'),
@@ -61,11 +61,11 @@ fn backup() -> ClusterBackup {
             percent: 0,
         }),
         chains: vec![chain(100, 200)],
-        ..ClusterBackup::default()
+        ..ClusterContinuousBackup::default()
     }
 }
 
-fn running(mut backup: ClusterBackup) -> ClusterBackup {
+fn running(mut backup: ClusterContinuousBackup) -> ClusterContinuousBackup {
     backup.trials.began = Some(trial().began);
     backup.trials.running = Some(trial());
     backup
@@ -75,7 +75,7 @@ fn running(mut backup: ClusterBackup) -> ClusterBackup {
 type TrialInputsEdit = fn(&mut TrialRestoreInputs<'_>);
 
 fn decide(
-    backup: &ClusterBackup,
+    backup: &ClusterContinuousBackup,
     alive: &str,
     now: u64,
     change: TrialInputsEdit,
@@ -99,7 +99,7 @@ fn decide(
     decide_trial(&facts)
 }
 
-fn at(backup: &ClusterBackup, now: u64) -> TrialRestoreDecision {
+fn at(backup: &ClusterContinuousBackup, now: u64) -> TrialRestoreDecision {
     decide(backup, "abc", now, |_| {})
 }
 
@@ -110,7 +110,7 @@ fn begins_on(zone: char) -> TrialRestoreDecision {
     }
 }
 
-fn end(backup: ClusterBackup, outcome: &TrialRestoreOutcome) -> TrialRestoreUpdate {
+fn end(backup: ClusterContinuousBackup, outcome: &TrialRestoreOutcome) -> TrialRestoreUpdate {
     let now = UnixMillis(DAY_MS + 2_500);
     apply_outcome(&running(backup), &trial(), outcome, now).unwrap()
 }
@@ -269,6 +269,6 @@ fn log_is_waited_for_while_the_chain_of_the_base_goes_on() {
 #[test]
 fn a_record_without_trials_keeps_its_stored_form() {
     let stored = r#"{"archiver":null,"chains":[],"going":[]}"#;
-    let record: ClusterBackup = serde_json::from_str(stored).unwrap();
+    let record: ClusterContinuousBackup = serde_json::from_str(stored).unwrap();
     assert_eq!(serde_json::to_string(&record).unwrap(), stored);
 }

@@ -2,7 +2,7 @@
 
 use quorate_base::Epoch;
 use quorate_rds::clusters::fixture;
-use quorate_rds::model::MemberState;
+use quorate_rds::model::CopyLifecycleState;
 use quorate_volume::protocol::GroupIndex;
 
 use super::*;
@@ -38,8 +38,8 @@ fn promoted(decision: &WriterDecision) -> Option<&str> {
     }
 }
 
-fn order(to: Option<&str>) -> Option<ClusterOperation> {
-    Some(ClusterOperation::Failover {
+fn order(to: Option<&str>) -> Option<QueuedClusterOperation> {
+    Some(QueuedClusterOperation::Failover {
         to: to.map(str::to_owned),
     })
 }
@@ -81,7 +81,7 @@ fn a_reader_that_runs_goes_before_one_that_does_not_whatever_its_tier() {
     let mut cluster = fixture::cluster(3);
     let m2 = cluster.members.get_mut("m2").unwrap();
     m2.promotion_tier = 0;
-    m2.state = MemberState::Building;
+    m2.state = CopyLifecycleState::Building;
     assert_eq!(promoted(&decide(&cluster, "bc", false)), Some("m3"));
     assert_eq!(promoted(&decide(&cluster, "b", false)), Some("m2"));
 }
@@ -138,7 +138,7 @@ fn a_writer_that_is_deleted_hands_over_while_there_is_somebody() {
 fn a_cluster_that_should_not_run_gets_no_new_writer() {
     let mut cluster = fixture::cluster(3);
     cluster.order = order(None);
-    for desired in [DesiredState::Stopped, DesiredState::Deleted] {
+    for desired in [DesiredInstanceState::Stopped, DesiredInstanceState::Deleted] {
         cluster.desired = desired;
         assert_eq!(decide(&cluster, "bc", true), WriterDecision::Stay);
     }

@@ -6,10 +6,10 @@ use std::sync::Mutex;
 use quorate_base::BoxedFuture;
 use quorate_control::Catalog;
 use quorate_region::transport::RpcClient;
-use quorate_region::{CertificateAuthority, ProcessIdentity, RegionMap};
+use quorate_region::{CertificateAuthority, InitialRegionLayout, ProcessIdentity};
 
 use super::*;
-use crate::{AlarmNotifier, MetricHistory};
+use crate::{AlarmNotifier, MetricHistoryClient};
 
 /// A fake receiver that records each alarm action's ARN with its message. The message `fails` is never accepted.
 #[derive(Default)]
@@ -54,7 +54,7 @@ fn notice(message: &str) -> PendingAlarmAction {
 
 /// A test region without nodes, with one CloudWatch alarm named `busy` in the state `OK`.
 async fn region() -> (CloudWatchRegion, Arc<FakeWebhook>) {
-    let map = RegionMap {
+    let map = InitialRegionLayout {
         region: "us-east-1".parse().unwrap(),
         nodes: Vec::new(),
     };
@@ -71,7 +71,7 @@ async fn region() -> (CloudWatchRegion, Arc<FakeWebhook>) {
         name: map.region,
         account: Default::default(),
         catalog,
-        history: MetricHistory::new(Default::default(), Vec::new(), caller),
+        history: MetricHistoryClient::new(Default::default(), Vec::new(), caller),
         notifier: webhook.clone(),
         rules: None,
     };

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 
 use crate::api::constraints::fields::JsonFields;
-use crate::api::constraints::json::Json;
+use crate::api::constraints::json::BorrowedJsonValue;
 use crate::api::error::ApiError;
 
 /// A parsed body: a JSON object.
 #[derive(Debug)]
-pub(crate) struct JsonRequestBody<'a>(Json<'a>);
+pub(crate) struct JsonRequestBody<'a>(BorrowedJsonValue<'a>);
 
 impl<'a> JsonRequestBody<'a> {
     /// Parses the body.
@@ -16,9 +16,9 @@ impl<'a> JsonRequestBody<'a> {
     /// # Errors
     /// `SerializationException` without a message, as AWS answers a body that is not JSON.
     pub(crate) fn parse(bytes: &'a Bytes) -> Result<JsonRequestBody<'a>, ApiError> {
-        let root = Json::parse(bytes).ok_or_else(|| ApiError::serialization(""))?;
+        let root = BorrowedJsonValue::parse(bytes).ok_or_else(|| ApiError::serialization(""))?;
         match root {
-            Json::Map(_) => Ok(JsonRequestBody(root)),
+            BorrowedJsonValue::Map(_) => Ok(JsonRequestBody(root)),
             _ => Err(ApiError::serialization("")),
         }
     }
@@ -26,7 +26,7 @@ impl<'a> JsonRequestBody<'a> {
     /// The body's top-level fields.
     pub(crate) fn fields(&self) -> JsonFields<'_> {
         match &self.0 {
-            Json::Map(members) => JsonFields::of(members),
+            BorrowedJsonValue::Map(members) => JsonFields::of(members),
             _ => JsonFields::default(),
         }
     }

@@ -6,7 +6,7 @@
 
 use std::sync::atomic::Ordering;
 
-use crate::api::constraints::json::{Json, JsonMember};
+use crate::api::constraints::json::{BorrowedJsonValue, JsonMember};
 use crate::api::error::ApiError;
 
 /// The Java package of the shapes that AWS's error messages name.
@@ -29,7 +29,7 @@ impl<'j> JsonFields<'j> {
     }
 
     /// A field's value; the last one if the name is repeated.
-    pub(crate) fn get(&self, name: &str) -> Option<&'j Json<'j>> {
+    pub(crate) fn get(&self, name: &str) -> Option<&'j BorrowedJsonValue<'j>> {
         let mut found = None;
         for member in self.members.iter().filter(|m| m.name == name) {
             member.is_read.store(true, Ordering::Relaxed);
@@ -73,12 +73,12 @@ impl<'j> JsonFields<'j> {
         name: &str,
         shape: &str,
     ) -> Result<Option<JsonFields<'j>>, ApiError> {
-        let read = |value: &'j Json<'j>| structure_of(value, shape, UNEXPECTED_FIELD);
+        let read = |value: &'j BorrowedJsonValue<'j>| structure_of(value, shape, UNEXPECTED_FIELD);
         self.get(name).map(read).transpose()
     }
 
     /// Reads a list field, whose elements may have any type.
-    pub(crate) fn list(&self, name: &str) -> Result<Option<&'j [Json<'j>]>, ApiError> {
+    pub(crate) fn list(&self, name: &str) -> Result<Option<&'j [BorrowedJsonValue<'j>]>, ApiError> {
         self.get(name).map(list_of).transpose()
     }
 
@@ -87,8 +87,8 @@ impl<'j> JsonFields<'j> {
         let Some(list) = self.list(name)? else {
             return Ok(None);
         };
-        let element = |value: &'j Json<'j>| match value {
-            Json::Null => Ok(None),
+        let element = |value: &'j BorrowedJsonValue<'j>| match value {
+            BorrowedJsonValue::Null => Ok(None),
             other => string_of(other).map(Some),
         };
         list.iter().map(element).collect::<Result<_, _>>().map(Some)
@@ -108,26 +108,29 @@ impl<'j> JsonFields<'j> {
     }
 
     /// Reads a list element or map value as a structure; `null` has no fields.
-    pub(crate) fn element(value: &'j Json<'j>, shape: &str) -> Result<JsonFields<'j>, ApiError> {
+    pub(crate) fn element(
+        value: &'j BorrowedJsonValue<'j>,
+        shape: &str,
+    ) -> Result<JsonFields<'j>, ApiError> {
         match value {
-            Json::Null => Ok(JsonFields::default()),
+            BorrowedJsonValue::Null => Ok(JsonFields::default()),
             other => structure_of(other, shape, UNEXPECTED_VALUE),
         }
     }
 }
 
 /// Reads a value as a string.
-pub(crate) fn string_of<'j>(value: &'j Json<'j>) -> Result<&'j str, ApiError> {
+pub(crate) fn string_of<'j>(value: &'j BorrowedJsonValue<'j>) -> Result<&'j str, ApiError> {
     match value {
-        Json::Text(text) => Ok(text),
+        BorrowedJsonValue::Text(text) => Ok(text),
         other => Err(mismatch(other, "String")),
     }
 }
 
-fn boolean_of(value: &Json<'_>) -> Result<bool, ApiError> {
+fn boolean_of(value: &BorrowedJsonValue<'_>) -> Result<bool, ApiError> {
     match value {
-        Json::Bool(value) => Ok(*value),
-        Json::Text(_) => Err(ApiError::serialization(
+        BorrowedJsonValue::Bool(value) => Ok(*value),
+        BorrowedJsonValue::Text(_) => Err(ApiError::serialization(
             "Unexpected token received from parser",
         )),
         other => Err(mismatch(other, "Boolean")),
@@ -135,34 +138,34 @@ fn boolean_of(value: &Json<'_>) -> Result<bool, ApiError> {
 }
 
 /// Reads a value as an integer. As at AWS, a fraction is rounded down.
-fn number_of(value: &Json<'_>, class: &str) -> Result<i64, ApiError> {
+fn number_of(value: &BorrowedJsonValue<'_>, class: &str) -> Result<i64, ApiError> {
     match value {
-        Json::Integer(value) => Ok(*value),
+        BorrowedJsonValue::Integer(value) => Ok(*value),
         #[expect(
             clippy::cast_possible_truncation,
             reason = "a float cast stops at the edges, where every limit refuses it"
         )]
-        Json::Decimal(value) => Ok(value.floor() as i64),
+        BorrowedJsonValue::Decimal(value) => Ok(value.floor() as i64),
         other => Err(mismatch(other, class)),
     }
 }
 
-fn list_of<'j>(value: &'j Json<'j>) -> Result<&'j [Json<'j>], ApiError> {
+fn list_of<'j>(value: &'j BorrowedJsonValue<'j>) -> Result<&'j [BorrowedJsonValue<'j>], ApiError> {
     match value {
-        Json::List(list) => Ok(list),
-        Json::Map(_) => Err(ApiError::serialization(UNEXPECTED_MAP)),
+        BorrowedJsonValue::List(list) => Ok(list),
+        BorrowedJsonValue::Map(_) => Err(ApiError::serialization(UNEXPECTED_MAP)),
         _ => Err(ApiError::serialization(UNEXPECTED_FIELD)),
     }
 }
 
 fn structure_of<'j>(
-    value: &'j Json<'j>,
+    value: &'j BorrowedJsonValue<'j>,
     shape: &str,
     otherwise: &str,
 ) -> Result<JsonFields<'j>, ApiError> {
     match value {
-        Json::Map(members) => Ok(JsonFields { members }),
-        Json::List(_) => Err(ApiError::serialization(format!(
+        BorrowedJsonValue::Map(members) => Ok(JsonFields { members }),
+        BorrowedJsonValue::List(_) => Err(ApiError::serialization(format!(
             "Unrecognized collection type class {PACKAGE}.{shape}"
         ))),
         _ => Err(ApiError::serialization(otherwise)),
@@ -170,20 +173,20 @@ fn structure_of<'j>(
 }
 
 /// The error for a JSON value that is not of the expected scalar type. `class` is the type's name in AWS's message.
-fn mismatch(value: &Json<'_>, class: &str) -> ApiError {
+fn mismatch(value: &BorrowedJsonValue<'_>, class: &str) -> ApiError {
     let token = match value {
-        Json::Null => "NULL_VALUE",
-        Json::Bool(true) => "TRUE_VALUE",
-        Json::Bool(false) => "FALSE_VALUE",
-        Json::Integer(_) => "NUMBER_VALUE",
-        Json::Decimal(_) => "DECIMAL_VALUE",
-        Json::Text(_) => "STRING_VALUE",
-        Json::List(_) => {
+        BorrowedJsonValue::Null => "NULL_VALUE",
+        BorrowedJsonValue::Bool(true) => "TRUE_VALUE",
+        BorrowedJsonValue::Bool(false) => "FALSE_VALUE",
+        BorrowedJsonValue::Integer(_) => "NUMBER_VALUE",
+        BorrowedJsonValue::Decimal(_) => "DECIMAL_VALUE",
+        BorrowedJsonValue::Text(_) => "STRING_VALUE",
+        BorrowedJsonValue::List(_) => {
             return ApiError::serialization(format!(
                 "Unrecognized collection type class java.lang.{class}"
             ));
         }
-        Json::Map(_) => return ApiError::serialization(UNEXPECTED_MAP),
+        BorrowedJsonValue::Map(_) => return ApiError::serialization(UNEXPECTED_MAP),
     };
     ApiError::serialization(format!("{token} cannot be converted to {class}"))
 }

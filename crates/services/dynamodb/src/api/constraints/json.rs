@@ -16,7 +16,7 @@ const VALUES_MAX: usize = 4_000_000;
 
 /// A JSON value.
 #[derive(Debug)]
-pub(crate) enum Json<'a> {
+pub(crate) enum BorrowedJsonValue<'a> {
     /// `null`.
     Null,
     /// `true` or `false`.
@@ -28,7 +28,7 @@ pub(crate) enum Json<'a> {
     /// A JSON string.
     Text(Cow<'a, str>),
     /// A JSON array.
-    List(Vec<Json<'a>>),
+    List(Vec<BorrowedJsonValue<'a>>),
     /// A JSON object's fields, in the order of the request body. A repeated name is kept twice, and lookups take the last.
     Map(Vec<JsonMember<'a>>),
 }
@@ -37,7 +37,7 @@ pub(crate) enum Json<'a> {
 #[derive(Debug)]
 pub(crate) struct JsonMember<'a> {
     pub(super) name: Cow<'a, str>,
-    pub(super) value: Json<'a>,
+    pub(super) value: BorrowedJsonValue<'a>,
     /// Whether the handler has read this field.
     pub(super) is_read: AtomicBool,
 }
@@ -57,9 +57,9 @@ impl JsonMember<'_> {
     }
 }
 
-impl<'a> Json<'a> {
+impl<'a> BorrowedJsonValue<'a> {
     /// Parses a whole body. `None` when it is not JSON, nests too deep, or holds too many values.
-    pub(crate) fn parse(bytes: &'a [u8]) -> Option<Json<'a>> {
+    pub(crate) fn parse(bytes: &'a [u8]) -> Option<BorrowedJsonValue<'a>> {
         let left = Cell::new(VALUES_MAX);
         let mut parser = serde_json::Deserializer::from_slice(bytes);
         let value = JsonValueSeed(&left).deserialize(&mut parser).ok()?;
@@ -69,13 +69,13 @@ impl<'a> Json<'a> {
 
     /// Whether the value is `null`, which AWS treats as an absent field.
     pub(crate) fn is_null(&self) -> bool {
-        matches!(self, Json::Null)
+        matches!(self, BorrowedJsonValue::Null)
     }
 
     /// An object's fields by name; the last one wins if a name is repeated.
-    pub(crate) fn members(&self) -> BTreeMap<&str, &Json<'a>> {
+    pub(crate) fn members(&self) -> BTreeMap<&str, &BorrowedJsonValue<'a>> {
         let members = match self {
-            Json::Map(members) => members.iter(),
+            BorrowedJsonValue::Map(members) => members.iter(),
             _ => [].iter(),
         };
         members.map(|m| (&*m.name, &m.value)).collect()
@@ -84,8 +84,8 @@ impl<'a> Json<'a> {
     /// The name of a nested field that the handler never read.
     fn unread_field(&self) -> Option<&str> {
         match self {
-            Json::List(list) => list.iter().find_map(Json::unread_field),
-            Json::Map(members) => members.iter().find_map(JsonMember::unread_field),
+            BorrowedJsonValue::List(list) => list.iter().find_map(BorrowedJsonValue::unread_field),
+            BorrowedJsonValue::Map(members) => members.iter().find_map(JsonMember::unread_field),
             _ => None,
         }
     }
@@ -96,9 +96,12 @@ impl<'a> Json<'a> {
 struct JsonValueSeed<'c>(&'c Cell<usize>);
 
 impl<'de> DeserializeSeed<'de> for JsonValueSeed<'_> {
-    type Value = Json<'de>;
+    type Value = BorrowedJsonValue<'de>;
 
-    fn deserialize<D: Deserializer<'de>>(self, parser: D) -> Result<Json<'de>, D::Error> {
+    fn deserialize<D: Deserializer<'de>>(
+        self,
+        parser: D,
+    ) -> Result<BorrowedJsonValue<'de>, D::Error> {
         let left = self.0.get();
         if left == 0 {
             return Err(D::Error::custom("too many values"));
@@ -109,53 +112,56 @@ impl<'de> DeserializeSeed<'de> for JsonValueSeed<'_> {
 }
 
 impl<'de> Visitor<'de> for JsonValueSeed<'_> {
-    type Value = Json<'de>;
+    type Value = BorrowedJsonValue<'de>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("JSON")
     }
 
-    fn visit_unit<E>(self) -> Result<Json<'de>, E> {
-        Ok(Json::Null)
+    fn visit_unit<E>(self) -> Result<BorrowedJsonValue<'de>, E> {
+        Ok(BorrowedJsonValue::Null)
     }
 
-    fn visit_bool<E>(self, value: bool) -> Result<Json<'de>, E> {
-        Ok(Json::Bool(value))
+    fn visit_bool<E>(self, value: bool) -> Result<BorrowedJsonValue<'de>, E> {
+        Ok(BorrowedJsonValue::Bool(value))
     }
 
-    fn visit_i64<E>(self, value: i64) -> Result<Json<'de>, E> {
-        Ok(Json::Integer(value))
+    fn visit_i64<E>(self, value: i64) -> Result<BorrowedJsonValue<'de>, E> {
+        Ok(BorrowedJsonValue::Integer(value))
     }
 
     #[expect(
         clippy::cast_precision_loss,
         reason = "beyond i64 a number is only looked at for its size"
     )]
-    fn visit_u64<E>(self, value: u64) -> Result<Json<'de>, E> {
-        Ok(i64::try_from(value).map_or(Json::Decimal(value as f64), Json::Integer))
+    fn visit_u64<E>(self, value: u64) -> Result<BorrowedJsonValue<'de>, E> {
+        Ok(i64::try_from(value).map_or(
+            BorrowedJsonValue::Decimal(value as f64),
+            BorrowedJsonValue::Integer,
+        ))
     }
 
-    fn visit_f64<E>(self, value: f64) -> Result<Json<'de>, E> {
-        Ok(Json::Decimal(value))
+    fn visit_f64<E>(self, value: f64) -> Result<BorrowedJsonValue<'de>, E> {
+        Ok(BorrowedJsonValue::Decimal(value))
     }
 
-    fn visit_borrowed_str<E>(self, value: &'de str) -> Result<Json<'de>, E> {
-        Ok(Json::Text(Cow::Borrowed(value)))
+    fn visit_borrowed_str<E>(self, value: &'de str) -> Result<BorrowedJsonValue<'de>, E> {
+        Ok(BorrowedJsonValue::Text(Cow::Borrowed(value)))
     }
 
-    fn visit_str<E>(self, value: &str) -> Result<Json<'de>, E> {
-        Ok(Json::Text(Cow::Owned(value.to_owned())))
+    fn visit_str<E>(self, value: &str) -> Result<BorrowedJsonValue<'de>, E> {
+        Ok(BorrowedJsonValue::Text(Cow::Owned(value.to_owned())))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Json<'de>, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<BorrowedJsonValue<'de>, A::Error> {
         let mut values = Vec::new();
         while let Some(value) = list.next_element_seed(self)? {
             values.push(value);
         }
-        Ok(Json::List(values))
+        Ok(BorrowedJsonValue::List(values))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Json<'de>, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<BorrowedJsonValue<'de>, A::Error> {
         let mut members = Vec::new();
         while let Some(name) = map.next_key_seed(JsonFieldNameSeed)? {
             let value = map.next_value_seed(self)?;
@@ -166,7 +172,7 @@ impl<'de> Visitor<'de> for JsonValueSeed<'_> {
                 is_read,
             });
         }
-        Ok(Json::Map(members))
+        Ok(BorrowedJsonValue::Map(members))
     }
 }
 

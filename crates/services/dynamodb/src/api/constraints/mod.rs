@@ -14,7 +14,7 @@ mod violations;
 
 pub(crate) use body::JsonRequestBody;
 pub(crate) use fields::JsonFields;
-pub(crate) use json::Json;
+pub(crate) use json::BorrowedJsonValue;
 pub(crate) use parameter_path::ParameterPath;
 pub(crate) use table_name::{check_table_name, is_table_name, required_table_name, table_of};
 pub(crate) use validated_params::{check, required, split_subresource_arn};

@@ -3,7 +3,9 @@
 use quorate_base::UnixMillis;
 
 use crate::api::constraints::table_name::check_table_name_at;
-use crate::api::constraints::{ConstraintViolations, Json, JsonFields, ParameterPath, table_of};
+use crate::api::constraints::{
+    BorrowedJsonValue, ConstraintViolations, JsonFields, ParameterPath, table_of,
+};
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 
@@ -88,7 +90,7 @@ impl<'j> JsonFields<'j> {
 
     /// A time, which is sent in seconds since 1970.
     pub(crate) fn time(&self, name: &str) -> Result<Option<UnixMillis>, ApiError> {
-        if let Some(Json::Decimal(seconds)) = self.get(name) {
+        if let Some(BorrowedJsonValue::Decimal(seconds)) = self.get(name) {
             // A float-to-integer cast saturates, so an out-of-range timestamp is clamped.
             return Ok(Some(UnixMillis((seconds * 1e6).round() as u64 / 1_000)));
         }

@@ -13,10 +13,11 @@ use crate::api::error::ApiError;
 use crate::api::hot_keys::ContributorKey;
 use crate::api::items::cancellation::cancelled_because;
 use crate::api::items::consumed_capacity::{CapacityUnits, ConsumedCapacity};
-use crate::api::usage_metrics::{READ_UNITS, UsageSubject, WRITE_UNITS};
+use crate::api::usage_metrics::{READ_UNITS, UsageMetricScope, WRITE_UNITS};
 use crate::messages::{PartitionResponse, WriteRejection};
 use crate::model::{
-    Billing, GlobalIndex, IndexNumber, IndexStatus, Projection, TableRecord, Throughput,
+    GlobalSecondaryIndexSpec, IndexNumber, IndexStatus, Projection, TableBillingMode, TableRecord,
+    ThroughputSettings,
 };
 use crate::routing::TableRoute;
 use crate::throttle::{
@@ -37,7 +38,7 @@ const WRITE_WEIGHT: u64 = 3;
 pub(crate) struct CapacityReservation {
     held: Vec<(ThroughputLimitKey, u64)>,
     /// The table or index whose CloudWatch metrics count this read. It is set even if that has no throughput limit.
-    read_of: Option<UsageSubject>,
+    read_of: Option<UsageMetricScope>,
     contributors: Vec<ContributorKey>,
 }
 
@@ -56,7 +57,7 @@ pub(crate) async fn read<'k>(
     let global = record.global_indexes.iter().find(|i| i.number == index);
     let throughput = global.map_or(&record.throughput, |index| &index.throughput);
     let mut gate = AdmissionCheck::of(context, route, ThroughputKind::Read);
-    gate.admitted.read_of = Some(UsageSubject::Index(record.number, index));
+    gate.admitted.read_of = Some(UsageMetricScope::Index(record.number, index));
     gate.admitted
         .contributors
         .extend(ContributorKey::of(record, index, key));
@@ -133,7 +134,7 @@ impl CapacityReservation {
         let own = local.fold(consumed.table, |sum, units| sum.plus(*units));
         count(
             context,
-            UsageSubject::Index(record.number, IndexNumber::TABLE),
+            UsageMetricScope::Index(record.number, IndexNumber::TABLE),
             WRITE_UNITS,
             own,
         );
@@ -141,7 +142,7 @@ impl CapacityReservation {
             if let Some(units) = consumed.global.get(&index.name) {
                 count(
                     context,
-                    UsageSubject::Index(record.number, index.number),
+                    UsageMetricScope::Index(record.number, index.number),
                     WRITE_UNITS,
                     *units,
                 );
@@ -177,7 +178,7 @@ pub(crate) fn count_failed_condition(
         let units = CapacityUnits::write(old.as_ref().map_or(1, item_bytes) as u64);
         count(
             context,
-            UsageSubject::Index(record.number, IndexNumber::TABLE),
+            UsageMetricScope::Index(record.number, IndexNumber::TABLE),
             WRITE_UNITS,
             units,
         );
@@ -201,7 +202,7 @@ pub(crate) fn count_returned(
     items: u64,
 ) {
     context.region.usage.count(
-        UsageSubject::Operation(route.table.record.number, operation),
+        UsageMetricScope::Operation(route.table.record.number, operation),
         "ReturnedItemCount",
         items as f64,
     );
@@ -209,7 +210,7 @@ pub(crate) fn count_returned(
 
 fn count(
     context: &RequestContext<'_>,
-    of: UsageSubject,
+    of: UsageMetricScope,
     metric: &'static str,
     units: CapacityUnits,
 ) {
@@ -294,7 +295,7 @@ impl<'a> AdmissionCheck<'a> {
     async fn pass(
         &mut self,
         index: IndexNumber,
-        throughput: &Throughput,
+        throughput: &ThroughputSettings,
         estimate: impl FnOnce() -> u64,
     ) -> Result<(), ApiError> {
         let record = &self.route.table.record;
@@ -325,7 +326,7 @@ impl<'a> AdmissionCheck<'a> {
         };
         region
             .usage
-            .count(UsageSubject::Index(record.number, index), metric, 1.0);
+            .count(UsageMetricScope::Index(record.number, index), metric, 1.0);
         for by in self
             .admitted
             .contributors
@@ -340,8 +341,8 @@ impl<'a> AdmissionCheck<'a> {
 }
 
 fn limit_of(
-    billing: Billing,
-    throughput: &Throughput,
+    billing: TableBillingMode,
+    throughput: &ThroughputSettings,
     side: ThroughputKind,
 ) -> Option<ThroughputLimit> {
     let (provisioned, max) = match side {
@@ -349,11 +350,11 @@ fn limit_of(
         ThroughputKind::Write => (throughput.write, throughput.on_demand_write_max),
     };
     match billing {
-        Billing::Provisioned => Some(ThroughputLimit {
+        TableBillingMode::Provisioned => Some(ThroughputLimit {
             rate: provisioned,
             burst_s: BURST_S,
         }),
-        Billing::PayPerRequest => max.map(|rate| ThroughputLimit {
+        TableBillingMode::PayPerRequest => max.map(|rate| ThroughputLimit {
             rate,
             burst_s: ON_DEMAND_BURST_S,
         }),
@@ -361,17 +362,17 @@ fn limit_of(
 }
 
 /// AWS's throttling message. Source: the cancellation reasons of `TransactWriteItems` in the API reference, which list them all.
-fn refusal(billing: Billing, index: IndexNumber) -> ApiError {
+fn refusal(billing: TableBillingMode, index: IndexNumber) -> ApiError {
     match (billing, index) {
-        (Billing::PayPerRequest, _) => ApiError::throttling(
+        (TableBillingMode::PayPerRequest, _) => ApiError::throttling(
             "Throughput exceeds the maximum OnDemandThroughput configured on table or index",
         ),
-        (Billing::Provisioned, IndexNumber::TABLE) => ApiError::dynamodb(
+        (TableBillingMode::Provisioned, IndexNumber::TABLE) => ApiError::dynamodb(
             "ProvisionedThroughputExceededException",
             "The level of configured provisioned throughput for the table was exceeded. Consider increasing your \
              provisioning level with the UpdateTable API.",
         ),
-        (Billing::Provisioned, _) => ApiError::dynamodb(
+        (TableBillingMode::Provisioned, _) => ApiError::dynamodb(
             "ProvisionedThroughputExceededException",
             "The level of configured provisioned throughput for one or more global secondary indexes of the table was \
              exceeded. Consider increasing your provisioning level for the under-provisioned global secondary indexes \
@@ -381,7 +382,7 @@ fn refusal(billing: Billing, index: IndexNumber) -> ApiError {
 }
 
 /// Whether the write may change a row of the index, as far as can be told without reading the stored item.
-fn may_change(record: &TableRecord, index: &GlobalIndex, op: &WriteOp) -> bool {
+fn may_change(record: &TableRecord, index: &GlobalSecondaryIndexSpec, op: &WriteOp) -> bool {
     let keyed = |name: &str| index.keys.iter().any(|key| key.name == name);
     match op {
         // Assume that a put changes the GSI only if the new item has the GSI's key. This is a heuristic: the replaced item may be

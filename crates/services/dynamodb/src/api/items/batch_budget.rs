@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use crate::model::{Billing, IndexNumber, PartitionNumber};
+use crate::model::{IndexNumber, PartitionNumber, TableBillingMode};
 use crate::routing::{TableHashPosition, TableRoute};
 
 /// The most bytes of items in one response.
@@ -48,9 +48,9 @@ impl BatchGetSizeBudget {
 
 /// The virtual partition whose 1 MB `BatchGetItem` limit applies to this hash position. An on-demand table starts with four
 /// partitions at AWS and with one here. Limiting each quarter of the hash space separately makes responses as large as at AWS.
-fn share(billing: Billing, position: u64) -> u64 {
+fn share(billing: TableBillingMode, position: u64) -> u64 {
     match billing {
-        Billing::PayPerRequest => position >> 62,
-        Billing::Provisioned => 0,
+        TableBillingMode::PayPerRequest => position >> 62,
+        TableBillingMode::Provisioned => 0,
     }
 }

@@ -20,7 +20,7 @@ use crate::api::items::response::{body, item_value};
 use crate::api::items::{admission, table_lookup, validation};
 use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
 use crate::model::IndexNumber;
-use crate::routing::{RouteError, TableHashPosition, TableRoute};
+use crate::routing::{PartitionCallError, TableHashPosition, TableRoute};
 
 /// The most keys in one `BatchGetItem` request.
 const KEYS_MAX: usize = 100;
@@ -36,7 +36,7 @@ struct BatchGetTableRequest {
     input: BatchGetKeysInput,
 }
 
-type KeyReadResult = Result<(Option<Item>, u64), RouteError>;
+type KeyReadResult = Result<(Option<Item>, u64), PartitionCallError>;
 
 pub(crate) async fn batch_get_item(
     context: &RequestContext<'_>,
@@ -131,7 +131,7 @@ async fn fetch_all(
     let mut refused = None;
     let mut fetched: BTreeMap<usize, Vec<KeyReadResult>> = BTreeMap::new();
     for (at, part) in parts.iter().enumerate() {
-        let waiting = || Err(RouteError::Unavailable(String::new()));
+        let waiting = || Err(PartitionCallError::Unavailable(String::new()));
         fetched.insert(at, part.keys.iter().map(|_| waiting()).collect());
         let strong = part.freshness == ReadConsistency::Strong;
         for (place, (key, to)) in part.keys.iter().enumerate() {
@@ -205,7 +205,7 @@ fn take(
                 taken.consumed.add(&ConsumedCapacity::of_table(units));
                 taken.items.extend(item.as_ref().map(item_value));
             }
-            Ok(_) | Err(RouteError::Unavailable(_) | RouteError::Unknown(_)) => {
+            Ok(_) | Err(PartitionCallError::Unavailable(_) | PartitionCallError::Unknown(_)) => {
                 taken.left.push(key.clone());
             }
             Err(e) => return Err(e.into()),

@@ -16,7 +16,7 @@ use crate::api::items::response::{body, collection_metrics, item_value, refused_
 use crate::api::items::write::{check_against, consumed};
 use crate::api::items::{admission, table_lookup, validation};
 use crate::messages::{PartitionOp, PartitionResponse, WriteRejection};
-use crate::routing::{RouteError, TableHashPosition};
+use crate::routing::{PartitionCallError, TableHashPosition};
 
 /// The most writes in one request.
 const WRITES_MAX: usize = 25;
@@ -172,12 +172,12 @@ async fn write_all(
             Ok(PartitionResponse::NotWritten(
                 WriteRejection::Conflict | WriteRejection::ReplicatedConflict,
             ))
-            | Err(RouteError::Unavailable(_) | RouteError::Unknown(_)) => {
+            | Err(PartitionCallError::Unavailable(_) | PartitionCallError::Unknown(_)) => {
                 part.left.push(again(&one.write));
             }
             Ok(PartitionResponse::NotWritten(e)) => return Err(refused_write(e, false)),
             Ok(_) => {
-                return Err(RouteError::unexpected().into());
+                return Err(PartitionCallError::unexpected().into());
             }
             Err(e) => return Err(e.into()),
         }

@@ -11,13 +11,13 @@ use quorate_dynamo_lang::{Item, Placeholders, Projection};
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
-use crate::api::items::input::{AttributeNamePlaceholders, GetInput, read};
+use crate::api::items::input::{AttributeNamePlaceholders, GetItemInput, read};
 use crate::api::items::read_source::check_paths;
 use crate::api::items::response::body;
 use crate::api::items::{admission, table_lookup, validation};
 use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
 use crate::model::IndexNumber;
-use crate::routing::{RouteError, TableHashPosition};
+use crate::routing::{PartitionCallError, TableHashPosition};
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -32,7 +32,7 @@ pub(crate) async fn get_item(
     context: &RequestContext<'_>,
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
-    let input: GetInput = match context.call.decoded.take() {
+    let input: GetItemInput = match context.call.decoded.take() {
         Some(input) => *input,
         None => read(bytes)?,
     };
@@ -98,7 +98,7 @@ pub(crate) async fn fetch(
     };
     match context.region.calls.read(&to.into(), freshness, op).await? {
         PartitionResponse::Item { item, bytes, .. } => Ok((item, bytes)),
-        _ => Err(RouteError::unexpected().into()),
+        _ => Err(PartitionCallError::unexpected().into()),
     }
 }
 

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use quorate_dynamo_lang::json::{JsonError, WireItem, WireValue, WireValues};
+use quorate_dynamo_lang::json::{
+    AttributeValueJsonError, WireExpressionValues, WireItem, WireValue,
+};
 
 use crate::api::error::ApiError;
 use crate::api::items::integer::integer;
@@ -23,10 +25,10 @@ pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     if body.iter().find(|b| !b.is_ascii_whitespace()) != Some(&b'{') {
         return Err(ApiError::serialization(""));
     }
-    serde_json::from_slice(body).map_err(|e| match JsonError::from(e) {
-        JsonError::Validation(e) => e.into(),
-        JsonError::Serialization(words) => ApiError::serialization(words),
-        JsonError::Syntax(text) => match unknown_member(&text) {
+    serde_json::from_slice(body).map_err(|e| match AttributeValueJsonError::from(e) {
+        AttributeValueJsonError::Validation(e) => e.into(),
+        AttributeValueJsonError::Serialization(words) => ApiError::serialization(words),
+        AttributeValueJsonError::Syntax(text) => match unknown_member(&text) {
             Some(name) => ApiError::not_offered(name),
             None => ApiError::serialization(type_error_message(&text)),
         },
@@ -80,7 +82,7 @@ fn structure_words(found: &str, expected: &str) -> &'static str {
 /// One entry of `Expected`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct ExpectedInput {
+pub(crate) struct LegacyExpectedInput {
     pub(crate) value: Option<WireValue>,
     pub(crate) exists: Option<bool>,
     pub(crate) comparison_operator: Option<String>,
@@ -90,7 +92,7 @@ pub(crate) struct ExpectedInput {
 /// One entry of `KeyConditions`, `QueryFilter` or `ScanFilter`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct ConditionInput {
+pub(crate) struct LegacyConditionInput {
     pub(crate) comparison_operator: Option<String>,
     pub(crate) attribute_value_list: Option<Vec<WireValue>>,
 }
@@ -106,19 +108,19 @@ pub(crate) struct AttributeUpdateInput {
 /// The request body of `PutItem`, `DeleteItem` and `UpdateItem`, which share most parameters.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct WriteInput {
+pub(crate) struct SingleItemWriteInput {
     pub(crate) table_name: Option<String>,
     /// `PutItem` only.
     pub(crate) item: Option<WireItem>,
     /// The item's key, for `DeleteItem` and `UpdateItem`.
     pub(crate) key: Option<WireItem>,
     pub(crate) attribute_updates: Option<BTreeMap<String, AttributeUpdateInput>>,
-    pub(crate) expected: Option<BTreeMap<String, ExpectedInput>>,
+    pub(crate) expected: Option<BTreeMap<String, LegacyExpectedInput>>,
     pub(crate) conditional_operator: Option<String>,
     pub(crate) condition_expression: Option<String>,
     pub(crate) update_expression: Option<String>,
     pub(crate) expression_attribute_names: AttributeNamePlaceholders,
-    pub(crate) expression_attribute_values: Option<WireValues>,
+    pub(crate) expression_attribute_values: Option<WireExpressionValues>,
     pub(crate) return_values: Option<String>,
     pub(crate) return_consumed_capacity: Option<String>,
     pub(crate) return_item_collection_metrics: Option<String>,
@@ -128,7 +130,7 @@ pub(crate) struct WriteInput {
 /// The request body of `GetItem`.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct GetInput {
+pub(crate) struct GetItemInput {
     pub(crate) table_name: Option<String>,
     pub(crate) key: Option<WireItem>,
     pub(crate) attributes_to_get: Option<Vec<String>>,
@@ -149,9 +151,9 @@ pub(crate) struct QueryOrScanInput {
     #[serde(default, deserialize_with = "integer")]
     pub(crate) limit: Option<i64>,
     pub(crate) consistent_read: Option<bool>,
-    pub(crate) key_conditions: Option<BTreeMap<String, ConditionInput>>,
-    pub(crate) query_filter: Option<BTreeMap<String, ConditionInput>>,
-    pub(crate) scan_filter: Option<BTreeMap<String, ConditionInput>>,
+    pub(crate) key_conditions: Option<BTreeMap<String, LegacyConditionInput>>,
+    pub(crate) query_filter: Option<BTreeMap<String, LegacyConditionInput>>,
+    pub(crate) scan_filter: Option<BTreeMap<String, LegacyConditionInput>>,
     pub(crate) conditional_operator: Option<String>,
     pub(crate) scan_index_forward: Option<bool>,
     pub(crate) exclusive_start_key: Option<WireItem>,
@@ -164,7 +166,7 @@ pub(crate) struct QueryOrScanInput {
     pub(crate) filter_expression: Option<String>,
     pub(crate) key_condition_expression: Option<String>,
     pub(crate) expression_attribute_names: AttributeNamePlaceholders,
-    pub(crate) expression_attribute_values: Option<WireValues>,
+    pub(crate) expression_attribute_values: Option<WireExpressionValues>,
 }
 
 /// One table's part of `BatchGetItem`.
@@ -221,10 +223,10 @@ pub(crate) struct BatchWriteInput {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct TransactWriteItemInput {
-    pub(crate) condition_check: Option<WriteInput>,
-    pub(crate) put: Option<WriteInput>,
-    pub(crate) delete: Option<WriteInput>,
-    pub(crate) update: Option<WriteInput>,
+    pub(crate) condition_check: Option<SingleItemWriteInput>,
+    pub(crate) put: Option<SingleItemWriteInput>,
+    pub(crate) delete: Option<SingleItemWriteInput>,
+    pub(crate) update: Option<SingleItemWriteInput>,
 }
 
 /// The request body of `TransactWriteItems`.
@@ -241,7 +243,7 @@ pub(crate) struct TransactWriteInput {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct TransactGetItemInput {
-    pub(crate) get: Option<GetInput>,
+    pub(crate) get: Option<GetItemInput>,
 }
 
 /// The request body of `TransactGetItems`.
@@ -257,7 +259,7 @@ mod tests {
     use super::*;
 
     fn refusal(body: &str) -> (&'static str, String) {
-        let e = read::<WriteInput>(body.as_bytes()).unwrap_err();
+        let e = read::<SingleItemWriteInput>(body.as_bytes()).unwrap_err();
         (e.code, e.message)
     }
 

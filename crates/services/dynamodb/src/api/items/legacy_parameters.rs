@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 
 use quorate_dynamo_lang::legacy::{
-    self, AttributeUpdate, ComparisonOperator, ConditionalOperator, LegacyCondition,
-    LegacyExpectedEntry, UpdateAction, UsedRequestParameters,
+    self, LegacyAttributeUpdate, LegacyComparisonOperator, LegacyCondition,
+    LegacyConditionalOperator, LegacyExpectedEntry, LegacyUpdateAction, UsedRequestParameters,
 };
 use quorate_dynamo_lang::{AttributeValue, Condition, KeyCondition, ParsedUpdate};
 
 use crate::api::constraints::{ConstraintViolations, ParameterPath};
 use crate::api::error::ApiError;
 use crate::api::items::input::{
-    AttributeUpdateInput, ConditionInput, ExpectedInput, QueryOrScanInput, WriteInput,
+    AttributeUpdateInput, LegacyConditionInput, LegacyExpectedInput, QueryOrScanInput,
+    SingleItemWriteInput,
 };
 use quorate_dynamo_lang::json::WireValue;
 
@@ -38,12 +39,12 @@ fn given<'a>(parameters: &[(&'a str, bool)]) -> Vec<&'a str> {
     given.map(|(name, _)| *name).collect()
 }
 
-fn joined(text: Option<&str>) -> Option<ConditionalOperator> {
+fn joined(text: Option<&str>) -> Option<LegacyConditionalOperator> {
     text.and_then(|text| text.parse().ok())
 }
 
 /// Refuses a write whose parameters are mutually exclusive.
-pub(crate) fn check_write(input: &WriteInput, updates: bool) -> Result<(), ApiError> {
+pub(crate) fn check_write(input: &SingleItemWriteInput, updates: bool) -> Result<(), ApiError> {
     let older = given(&[
         ("AttributeUpdates", input.attribute_updates.is_some()),
         ("Expected", input.expected.is_some()),
@@ -125,9 +126,9 @@ pub(crate) fn update(
             violations.one_of(&entry.member("Action"), action, ACTIONS);
         }
         let action = update.action.as_deref().and_then(|a| a.parse().ok());
-        let action: UpdateAction = action.unwrap_or_default();
+        let action: LegacyUpdateAction = action.unwrap_or_default();
         let value = update.value.map(|value| value.0);
-        read.insert(name, AttributeUpdate { action, value });
+        read.insert(name, LegacyAttributeUpdate { action, value });
     }
     violations.finish()?;
     Ok(legacy::attribute_updates(&read)?)
@@ -135,7 +136,7 @@ pub(crate) fn update(
 
 /// Converts the legacy `Expected` parameter to a condition, if it is present.
 pub(crate) fn expected(
-    expected: Option<BTreeMap<String, ExpectedInput>>,
+    expected: Option<BTreeMap<String, LegacyExpectedInput>>,
     operator: Option<&str>,
 ) -> Result<Option<Condition>, ApiError> {
     let Some(expected) = expected.filter(|e| !e.is_empty()) else {
@@ -170,7 +171,7 @@ pub(crate) fn filter(input: &mut QueryOrScanInput) -> Result<Option<Condition>, 
 
 /// Converts the legacy `KeyConditions` parameter to a query's key condition.
 pub(crate) fn key_condition(
-    conditions_given: BTreeMap<String, ConditionInput>,
+    conditions_given: BTreeMap<String, LegacyConditionInput>,
     hash: &[String],
     range: &[String],
 ) -> Result<KeyCondition, ApiError> {
@@ -180,7 +181,7 @@ pub(crate) fn key_condition(
 
 fn conditions(
     parameter: &str,
-    given: BTreeMap<String, ConditionInput>,
+    given: BTreeMap<String, LegacyConditionInput>,
 ) -> Result<BTreeMap<String, LegacyCondition>, ApiError> {
     let mut read = BTreeMap::new();
     for (name, condition) in given {
@@ -196,7 +197,7 @@ fn comparison_operator(
     parameter: &str,
     name: &str,
     text: &str,
-) -> Result<ComparisonOperator, ApiError> {
+) -> Result<LegacyComparisonOperator, ApiError> {
     text.parse().map_err(|_| {
         let mut violations = ConstraintViolations::new();
         let parameter = ParameterPath::of(parameter);

@@ -6,15 +6,17 @@ use serde_json::Value;
 
 use quorate_dynamo_lang::json::WireItem;
 use quorate_dynamo_lang::legacy::attributes_to_get;
-use quorate_dynamo_lang::{Condition, ConditionKind, KeyCondition, Placeholders, Projection};
+use quorate_dynamo_lang::{
+    Condition, ConditionParameterKind, KeyCondition, Placeholders, Projection,
+};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
 use crate::api::items::input::{QueryOrScanInput, read};
-use crate::api::items::pages::{QueryOrScanPage, ResultPageReader};
 use crate::api::items::read_source::QueryOrScanSource;
 use crate::api::items::response::body;
+use crate::api::items::result_page::{QueryOrScanPage, ResultPageReader};
 use crate::api::items::selection::{AttributeSelection, selection};
 use crate::api::items::{admission, legacy_parameters, start_key, table_lookup, validation};
 use crate::messages::ReadConsistency;
@@ -191,7 +193,7 @@ fn parse(input: &mut QueryOrScanInput, kind: QueryOrScan) -> Result<ParsedQueryO
     };
     let filter = match &input.filter_expression {
         Some(text) => Some(Condition::parse(
-            ConditionKind::Filter,
+            ConditionParameterKind::Filter,
             text,
             &mut placeholders,
         )?),

@@ -2,7 +2,7 @@
 
 use quorate_dynamo_lang::{
     AttributeValue, Condition, DocumentPath, KeyCondition, KeySchema, Projection as Paths,
-    SortCondition, check_scalar_keys,
+    SortKeyCondition, check_scalar_keys,
 };
 
 use crate::api::error::ApiError;
@@ -13,7 +13,7 @@ use crate::model::{IndexNumber, IndexStatus, Projection, TableRecord};
 
 /// Whether the rows come from the table, an LSI or a GSI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TableOrIndexKind<'a> {
+pub(crate) enum ReadSourceKind<'a> {
     Table,
     Local {
         name: &'a str,
@@ -30,7 +30,7 @@ pub(crate) enum TableOrIndexKind<'a> {
 /// The table or index that a query or scan reads, with its key schemas.
 #[derive(Debug, Clone)]
 pub(crate) struct QueryOrScanSource<'a> {
-    pub(crate) rows: TableOrIndexKind<'a>,
+    pub(crate) rows: ReadSourceKind<'a>,
     /// The key schema of the table or index that is read, by which its rows are sorted.
     pub(crate) keys: KeySchema,
     /// The base table's key schema.
@@ -47,7 +47,7 @@ impl<'a> QueryOrScanSource<'a> {
         let base = record.schema();
         let Some(index) = index else {
             return Ok(QueryOrScanSource {
-                rows: TableOrIndexKind::Table,
+                rows: ReadSourceKind::Table,
                 keys: base.clone(),
                 base,
                 table: record,
@@ -55,7 +55,7 @@ impl<'a> QueryOrScanSource<'a> {
         };
         if let Some(local) = record.local_indexes.iter().find(|i| i.name == index) {
             return Ok(QueryOrScanSource {
-                rows: TableOrIndexKind::Local {
+                rows: ReadSourceKind::Local {
                     name: &local.name,
                     number: local.number,
                     projection: &local.projection,
@@ -78,7 +78,7 @@ impl<'a> QueryOrScanSource<'a> {
             )));
         }
         Ok(QueryOrScanSource {
-            rows: TableOrIndexKind::Global {
+            rows: ReadSourceKind::Global {
                 name: &global.name,
                 number: global.number,
                 projection: &global.projection,
@@ -92,21 +92,21 @@ impl<'a> QueryOrScanSource<'a> {
     /// The number of the GSI whose partitions hold the rows, or `IndexNumber::TABLE` for the table and its LSIs.
     pub(crate) fn partitions_of(&self) -> IndexNumber {
         match self.rows {
-            TableOrIndexKind::Table | TableOrIndexKind::Local { .. } => IndexNumber::TABLE,
-            TableOrIndexKind::Global { number, .. } => number,
+            ReadSourceKind::Table | ReadSourceKind::Local { .. } => IndexNumber::TABLE,
+            ReadSourceKind::Global { number, .. } => number,
         }
     }
 
     /// Whether a query finds one row at most. Rows of an index can share a key.
     pub(crate) fn has_one_row_per_key(&self) -> bool {
-        self.rows == TableOrIndexKind::Table && self.keys.range.is_empty()
+        self.rows == ReadSourceKind::Table && self.keys.range.is_empty()
     }
 
     /// Converts `ConsistentRead` to a consistency level. A strongly consistent read of a GSI is refused.
     pub(crate) fn freshness(&self, consistent: Option<bool>) -> Result<ReadConsistency, ApiError> {
         let freshness = get::freshness(consistent);
         if freshness == ReadConsistency::Strong
-            && matches!(self.rows, TableOrIndexKind::Global { .. })
+            && matches!(self.rows, ReadSourceKind::Global { .. })
         {
             return Err(ApiError::validation(
                 "Consistent reads are not supported on global secondary indexes",
@@ -119,9 +119,9 @@ impl<'a> QueryOrScanSource<'a> {
     pub(crate) fn charge(&self, consumed: &mut ConsumedCapacity, units: CapacityUnits) {
         let one = |name: &str| [(name.to_owned(), units)].into();
         match self.rows {
-            TableOrIndexKind::Table => consumed.table = units,
-            TableOrIndexKind::Local { name, .. } => consumed.local = one(name),
-            TableOrIndexKind::Global { name, .. } => consumed.global = one(name),
+            ReadSourceKind::Table => consumed.table = units,
+            ReadSourceKind::Local { name, .. } => consumed.local = one(name),
+            ReadSourceKind::Global { name, .. } => consumed.global = one(name),
         }
     }
 
@@ -154,7 +154,7 @@ impl<'a> QueryOrScanSource<'a> {
             for value in sort.values() {
                 self.check_value(name, value)?;
             }
-            if let SortCondition::Between(low, high) = sort
+            if let SortKeyCondition::Between(low, high) = sort
                 && let (Some(low_key), Some(high_key)) = (comparable(low), comparable(high))
                 && low_key > high_key
             {

@@ -6,21 +6,21 @@
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
 
-use crate::api::constraints::Json;
-use crate::transaction_ledger::RequestToken;
+use crate::api::constraints::BorrowedJsonValue;
+use crate::transaction_ledger::IdempotencyToken;
 
 /// The fields that hold a set: a list of strings whose order is irrelevant.
 const SETS: [&str; 3] = ["SS", "NS", "BS"];
 
 /// Pairs a request's idempotency token with the fingerprints of its body, which has already been validated.
-pub(crate) fn request_token(token: &str, body: &Bytes) -> RequestToken {
+pub(crate) fn request_token(token: &str, body: &Bytes) -> IdempotencyToken {
     let mut content = Sha256::new();
-    match Json::parse(body) {
+    match BorrowedJsonValue::parse(body) {
         Some(root) => add(&root, &mut content),
         // Hash an unparsable body as it is, so that two different ones get different fingerprints.
         None => content.update(body),
     }
-    RequestToken {
+    IdempotencyToken {
         token: token.to_owned(),
         bytes: hex(Sha256::digest(body)),
         content: hex(content.finalize()),
@@ -33,20 +33,20 @@ fn hex(digest: impl AsRef<[u8]>) -> String {
 }
 
 /// Hashes a JSON value, prefixed with its type and length so that different values never give the same bytes.
-fn add(value: &Json<'_>, digest: &mut Sha256) {
+fn add(value: &BorrowedJsonValue<'_>, digest: &mut Sha256) {
     match value {
-        Json::Null => digest.update(b"0"),
-        Json::Bool(value) => digest.update([b'b', u8::from(*value)]),
-        Json::Integer(value) => add_text(b'i', &value.to_string(), digest),
-        Json::Decimal(value) => add_text(b'd', &value.to_string(), digest),
-        Json::Text(text) => add_text(b't', text, digest),
-        Json::List(list) => {
+        BorrowedJsonValue::Null => digest.update(b"0"),
+        BorrowedJsonValue::Bool(value) => digest.update([b'b', u8::from(*value)]),
+        BorrowedJsonValue::Integer(value) => add_text(b'i', &value.to_string(), digest),
+        BorrowedJsonValue::Decimal(value) => add_text(b'd', &value.to_string(), digest),
+        BorrowedJsonValue::Text(text) => add_text(b't', text, digest),
+        BorrowedJsonValue::List(list) => {
             add_length(b'l', list.len(), digest);
             for value in list {
                 add(value, digest);
             }
         }
-        Json::Map(_) => {
+        BorrowedJsonValue::Map(_) => {
             let mut members = value.members();
             members.retain(|_, value| !value.is_null());
             add_length(b'm', members.len(), digest);
@@ -67,13 +67,15 @@ fn add(value: &Json<'_>, digest: &mut Sha256) {
 }
 
 /// The sorted elements of a DynamoDB set (`SS`, `NS` or `BS`). None if the JSON field `name` is not such a set.
-fn set<'j>(name: &str, value: &'j Json<'_>) -> Option<Vec<&'j str>> {
-    let Json::List(list) = value else { return None };
+fn set<'j>(name: &str, value: &'j BorrowedJsonValue<'_>) -> Option<Vec<&'j str>> {
+    let BorrowedJsonValue::List(list) = value else {
+        return None;
+    };
     if !SETS.contains(&name) {
         return None;
     }
-    let text = |value: &'j Json<'_>| match value {
-        Json::Text(text) => Some(&**text),
+    let text = |value: &'j BorrowedJsonValue<'_>| match value {
+        BorrowedJsonValue::Text(text) => Some(&**text),
         _ => None,
     };
     let mut elements: Vec<&str> = list.iter().map(text).collect::<Option<_>>()?;

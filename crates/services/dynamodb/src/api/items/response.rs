@@ -4,11 +4,11 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use quorate_dynamo_lang::Item;
-use quorate_dynamo_lang::json::ItemRef;
+use quorate_dynamo_lang::json::ItemAsJson;
 
 use crate::api::error::ApiError;
 use crate::messages::WriteRejection;
-use crate::routing::RouteError;
+use crate::routing::PartitionCallError;
 
 /// Serializes a response as JSON.
 pub(crate) fn body<T: Serialize>(answer: &T) -> Vec<u8> {
@@ -17,7 +17,7 @@ pub(crate) fn body<T: Serialize>(answer: &T) -> Vec<u8> {
 
 /// An item as a JSON value, for nesting in a response.
 pub(crate) fn item_value(item: &Item) -> Value {
-    serde_json::to_value(ItemRef(item)).expect("items are plain data with string keys")
+    serde_json::to_value(ItemAsJson(item)).expect("items are plain data with string keys")
 }
 
 /// The API error for a write that the partition refused.
@@ -50,15 +50,15 @@ pub(crate) fn refused_write(e: WriteRejection, show_old: bool) -> ApiError {
     }
 }
 
-impl From<RouteError> for ApiError {
-    fn from(e: RouteError) -> ApiError {
+impl From<PartitionCallError> for ApiError {
+    fn from(e: PartitionCallError) -> ApiError {
         match e {
-            RouteError::Gone => ApiError::no_table(),
-            RouteError::Catalog(e) => e.into(),
-            RouteError::Invalid(words) => ApiError::validation(words),
-            other @ (RouteError::Moved | RouteError::Unavailable(_) | RouteError::Unknown(_)) => {
-                ApiError::internal(other.to_string())
-            }
+            PartitionCallError::Gone => ApiError::no_table(),
+            PartitionCallError::Catalog(e) => e.into(),
+            PartitionCallError::Invalid(words) => ApiError::validation(words),
+            other @ (PartitionCallError::Moved
+            | PartitionCallError::Unavailable(_)
+            | PartitionCallError::Unknown(_)) => ApiError::internal(other.to_string()),
         }
     }
 }

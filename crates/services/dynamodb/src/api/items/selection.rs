@@ -4,7 +4,7 @@ use quorate_dynamo_lang::Projection as Paths;
 
 use crate::api::error::ApiError;
 use crate::api::items::input::QueryOrScanInput;
-use crate::api::items::read_source::{QueryOrScanSource, TableOrIndexKind};
+use crate::api::items::read_source::{QueryOrScanSource, ReadSourceKind};
 use crate::model::Projection;
 
 /// The attributes that a query or scan returns.
@@ -46,7 +46,7 @@ pub(crate) fn selection(
                 "Must specify the AttributesToGet or ProjectionExpression when choosing to get SPECIFIC_ATTRIBUTES",
             ));
         }
-        (Some("ALL_PROJECTED_ATTRIBUTES"), None) if source.rows == TableOrIndexKind::Table => {
+        (Some("ALL_PROJECTED_ATTRIBUTES"), None) if source.rows == ReadSourceKind::Table => {
             return Err(ApiError::validation(
                 "One or more parameter values were invalid: ALL_PROJECTED_ATTRIBUTES can be used only when Querying \
                  using an IndexName",
@@ -70,14 +70,14 @@ pub(crate) fn select_of(
         fetches: false,
     };
     match source.rows {
-        TableOrIndexKind::Table => {}
-        TableOrIndexKind::Local { projection, .. } => {
+        ReadSourceKind::Table => {}
+        ReadSourceKind::Local { projection, .. } => {
             selection.fetches = match &selection.paths {
                 Some(paths) => first_missing(source, projection, paths).is_some(),
                 None => select == Some("ALL_ATTRIBUTES") && *projection != Projection::All,
             };
         }
-        TableOrIndexKind::Global {
+        ReadSourceKind::Global {
             name, projection, ..
         } => refuse_missing(source, name, projection, &selection, select)?,
     }

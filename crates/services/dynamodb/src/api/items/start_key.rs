@@ -1,10 +1,10 @@
 //! Validation of `ExclusiveStartKey`.
 
 use quorate_dynamo_lang::key_codec::hash_position;
-use quorate_dynamo_lang::{AttributeValue, Item, KeyCondition, SortCondition};
+use quorate_dynamo_lang::{AttributeValue, Item, KeyCondition, SortKeyCondition};
 
 use crate::api::error::ApiError;
-use crate::api::items::read_source::{QueryOrScanSource, TableOrIndexKind};
+use crate::api::items::read_source::{QueryOrScanSource, ReadSourceKind};
 use crate::model::HashRange;
 
 fn invalid() -> ApiError {
@@ -24,7 +24,7 @@ pub(crate) fn check(source: &QueryOrScanSource<'_>, start: Option<&Item>) -> Res
         .collect();
     if start.len() != wanted.len() {
         return Err(match source.rows {
-            TableOrIndexKind::Table => ApiError::validation(
+            ReadSourceKind::Table => ApiError::validation(
                 "The provided starting key is invalid: The provided key element does not match the schema",
             ),
             _ => invalid(),
@@ -87,7 +87,7 @@ pub(crate) fn check_segment(
     ))
 }
 
-fn holds(sort: &SortCondition, value: &AttributeValue) -> bool {
+fn holds(sort: &SortKeyCondition, value: &AttributeValue) -> bool {
     let bytes = |value: &AttributeValue| {
         let mut bytes = Vec::new();
         quorate_dynamo_lang::key_codec::encode_into(value, &mut bytes);
@@ -95,13 +95,13 @@ fn holds(sort: &SortCondition, value: &AttributeValue) -> bool {
     };
     let own = bytes(value);
     match sort {
-        SortCondition::Eq(v) => own == bytes(v),
-        SortCondition::Lt(v) => own < bytes(v),
-        SortCondition::Le(v) => own <= bytes(v),
-        SortCondition::Gt(v) => own > bytes(v),
-        SortCondition::Ge(v) => own >= bytes(v),
-        SortCondition::Between(low, high) => bytes(low) <= own && own <= bytes(high),
-        SortCondition::BeginsWith(prefix) => match (prefix, value) {
+        SortKeyCondition::Eq(v) => own == bytes(v),
+        SortKeyCondition::Lt(v) => own < bytes(v),
+        SortKeyCondition::Le(v) => own <= bytes(v),
+        SortKeyCondition::Gt(v) => own > bytes(v),
+        SortKeyCondition::Ge(v) => own >= bytes(v),
+        SortKeyCondition::Between(low, high) => bytes(low) <= own && own <= bytes(high),
+        SortKeyCondition::BeginsWith(prefix) => match (prefix, value) {
             (AttributeValue::S(prefix), AttributeValue::S(text)) => text.starts_with(prefix),
             (AttributeValue::B(prefix), AttributeValue::B(data)) => data.starts_with(prefix),
             _ => false,

@@ -21,13 +21,13 @@ use crate::api::items::consumed_capacity::{
     CapacityDetailLevel, CapacityKind, CapacityUnits, ConsumedCapacity,
 };
 use crate::api::items::get::projection;
-use crate::api::items::input::{GetInput, TransactGetInput, TransactGetItemInput, read};
+use crate::api::items::input::{GetItemInput, TransactGetInput, TransactGetItemInput, read};
 use crate::api::items::read_source::check_paths;
 use crate::api::items::response::body;
 use crate::api::items::{admission, table_lookup, validation};
 use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
 use crate::model::IndexNumber;
-use crate::routing::{RouteError, TableHashPosition};
+use crate::routing::{PartitionCallError, TableHashPosition};
 
 /// The most times that `TransactGetItems` reads its items. It needs two equal reads in a row, and retries when an item changed in
 /// between.
@@ -124,7 +124,7 @@ fn plan(
     context: &RequestContext<'_>,
     items: Vec<TransactGetItemInput>,
 ) -> Result<Vec<PlannedTransactGet>, ApiError> {
-    let gets: Vec<GetInput> = items.into_iter().flat_map(|item| item.get).collect();
+    let gets: Vec<GetItemInput> = items.into_iter().flat_map(|item| item.get).collect();
     let mut requested = Vec::with_capacity(gets.len());
     for get in &gets {
         let projection = projection(
@@ -255,7 +255,7 @@ async fn read_all(
             version,
         } = answer?
         else {
-            return Err(RouteError::unexpected().into());
+            return Err(PartitionCallError::unexpected().into());
         };
         found[place] = Some(VersionedItem {
             item,

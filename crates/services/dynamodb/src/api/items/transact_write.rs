@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn};
 use quorate_dynamo_lang::{Item, item_bytes};
-use quorate_dynamo_store::{WriteAnswer, WriteOp};
+use quorate_dynamo_store::{ItemWriteResponse, WriteOp};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
@@ -22,16 +22,18 @@ use crate::api::items::consumed_capacity::{
     CapacityDetailLevel, CapacityKind, CapacityUnits, ConsumedCapacity,
 };
 use crate::api::items::get;
-use crate::api::items::input::{TransactWriteInput, TransactWriteItemInput, WriteInput, read};
+use crate::api::items::input::{
+    SingleItemWriteInput, TransactWriteInput, TransactWriteItemInput, read,
+};
 use crate::api::items::request_fingerprint::request_token;
 use crate::api::items::response::{body, collection_metrics};
 use crate::api::items::transaction_coordinator::{self, TransactionAction};
 use crate::api::items::write::{ItemWriteKind, check_against, check_values, consumed, write_op};
 use crate::api::items::{table_lookup, validation};
 use crate::messages::ReadConsistency;
-use crate::model::{IdCounter, TableRecord, TableStatus};
+use crate::model::{TableNumberCounters, TableRecord, TableStatus};
 use crate::routing::TableRoute;
-use crate::transaction_ledger::{self, RequestToken};
+use crate::transaction_ledger::{self, IdempotencyToken};
 
 /// The most actions in one request.
 pub(crate) const ACTIONS_MAX: usize = 100;
@@ -80,17 +82,21 @@ pub(crate) async fn transact_write_items(
 }
 
 /// The result of an executed transaction.
-pub(crate) struct TransactionResult {
-    pub(crate) answers: Vec<WriteAnswer>,
+pub(crate) struct TransactWriteResult {
+    pub(crate) answers: Vec<ItemWriteResponse>,
     /// Whether the idempotency token had already been used: then nothing was written, and the sizes are those of the stored
     /// items.
     repeated: bool,
 }
 
-impl TransactionResult {
+impl TransactWriteResult {
     /// The capacity that an action consumed. An idempotent replay costs a read of its item. Source: `ClientRequestToken` in the
     /// reference of TransactWriteItems.
-    pub(crate) fn cost(&self, record: &TableRecord, answer: &WriteAnswer) -> ConsumedCapacity {
+    pub(crate) fn cost(
+        &self,
+        record: &TableRecord,
+        answer: &ItemWriteResponse,
+    ) -> ConsumedCapacity {
         if self.repeated {
             ConsumedCapacity::of_table(CapacityUnits::read(answer.new_bytes as u64, true)).doubled()
         } else {
@@ -108,9 +114,9 @@ impl TransactionResult {
     }
 }
 
-impl From<Vec<WriteAnswer>> for TransactionResult {
-    fn from(answers: Vec<WriteAnswer>) -> TransactionResult {
-        TransactionResult {
+impl From<Vec<ItemWriteResponse>> for TransactWriteResult {
+    fn from(answers: Vec<ItemWriteResponse>) -> TransactWriteResult {
+        TransactWriteResult {
             answers,
             repeated: false,
         }
@@ -134,8 +140,8 @@ pub(crate) async fn admit(
 pub(crate) async fn execute(
     context: &RequestContext<'_>,
     planned: &[PlannedTransactWrite],
-    token: Option<&RequestToken>,
-) -> Result<TransactionResult, ApiError> {
+    token: Option<&IdempotencyToken>,
+) -> Result<TransactWriteResult, ApiError> {
     ensure_ledger(context).await?;
     let mut actions: Vec<TransactionAction> = planned.iter().map(|p| p.action.clone()).collect();
     let Some(token) = token else {
@@ -167,9 +173,9 @@ pub(crate) async fn execute(
 async fn settle_cancelled(
     context: &RequestContext<'_>,
     planned: &[PlannedTransactWrite],
-    token: &RequestToken,
+    token: &IdempotencyToken,
     e: ApiError,
-) -> Result<TransactionResult, ApiError> {
+) -> Result<TransactWriteResult, ApiError> {
     let codes: Vec<String> = e.members["CancellationReasons"]
         .as_array()
         .into_iter()
@@ -211,7 +217,7 @@ fn without_token(mut e: ApiError) -> ApiError {
 /// The stored record of an idempotency token, if it was used and has not expired.
 async fn used(
     context: &RequestContext<'_>,
-    token: &RequestToken,
+    token: &IdempotencyToken,
 ) -> Result<Option<Item>, ApiError> {
     let id = transaction_ledger::token_id(&token.token);
     let to = transaction_ledger::position(&id);
@@ -232,8 +238,8 @@ async fn repeated(
     context: &RequestContext<'_>,
     planned: &[PlannedTransactWrite],
     earlier: &Item,
-    token: &RequestToken,
-) -> Result<TransactionResult, ApiError> {
+    token: &IdempotencyToken,
+) -> Result<TransactWriteResult, ApiError> {
     if token.was_used_for(earlier) {
         let reads = planned.iter().map(|one| {
             let to = one.action.position.clone();
@@ -242,12 +248,12 @@ async fn repeated(
         let mut answers = Vec::with_capacity(planned.len());
         for read in reads {
             let (_, bytes) = read.await?;
-            answers.push(WriteAnswer {
+            answers.push(ItemWriteResponse {
                 new_bytes: usize::try_from(bytes).unwrap_or(usize::MAX),
-                ..WriteAnswer::default()
+                ..ItemWriteResponse::default()
             });
         }
-        return Ok(TransactionResult {
+        return Ok(TransactWriteResult {
             answers,
             repeated: true,
         });
@@ -270,7 +276,7 @@ fn parse<'t>(
     context: &RequestContext<'_>,
     table: Option<&'t str>,
     verb: ItemWriteKind,
-    input: WriteInput,
+    input: SingleItemWriteInput,
 ) -> Result<ParsedTransactAction<'t>, ApiError> {
     let show_old = input.return_values_on_condition_check_failure.as_deref() == Some("ALL_OLD");
     Ok(ParsedTransactAction {
@@ -319,7 +325,9 @@ fn plan(
     Ok(planned)
 }
 
-fn only_one(item: TransactWriteItemInput) -> Result<(ItemWriteKind, WriteInput), ApiError> {
+fn only_one(
+    item: TransactWriteItemInput,
+) -> Result<(ItemWriteKind, SingleItemWriteInput), ApiError> {
     let given = [
         (ItemWriteKind::Check, item.condition_check),
         (ItemWriteKind::Put, item.put),
@@ -383,7 +391,7 @@ pub(crate) fn check_together(planned: &[PlannedTransactWrite]) -> Result<(), Api
 
 fn answer(
     planned: &[PlannedTransactWrite],
-    executed: &TransactionResult,
+    executed: &TransactWriteResult,
     report: CapacityDetailLevel,
     sized: bool,
 ) -> Vec<u8> {
@@ -436,7 +444,9 @@ async fn ensure_ledger(context: &RequestContext<'_>) -> Result<(), ApiError> {
 
 async fn make_ledger(context: &RequestContext<'_>) -> Result<(), ApiError> {
     let catalog = context.catalog();
-    let counter = catalog.read::<IdCounter>(IdCounter::ID).await?;
+    let counter = catalog
+        .read::<TableNumberCounters>(TableNumberCounters::ID)
+        .await?;
     let mut numbers = counter
         .as_ref()
         .map(|c| c.record.clone())
@@ -445,7 +455,7 @@ async fn make_ledger(context: &RequestContext<'_>) -> Result<(), ApiError> {
     let txn = Txn::new().insert(transaction_ledger::TABLE, &record);
     let txn = match &counter {
         Some(read) => txn.replace(read, &numbers),
-        None => txn.insert(IdCounter::ID, &numbers),
+        None => txn.insert(TableNumberCounters::ID, &numbers),
     };
     match catalog.commit(txn).await {
         // A conflict means that another gateway created this table, or another table, at the same time. The caller polls again.

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use quorate_base::UnixMillis;
-use quorate_dynamo_store::{TxnId, WriteAnswer, WriteOp};
+use quorate_dynamo_store::{ItemWriteResponse, TxnId, WriteOp};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
@@ -22,7 +22,7 @@ use crate::api::items::cancellation::cancelled_because;
 use crate::api::items::response::item_value;
 use crate::messages::{PartitionOp, PartitionResponse, TransactionDecision, WriteRejection};
 use crate::model::{IndexNumber, PartitionNumber};
-use crate::routing::{PartitionAddress, PartitionClient, RouteError, TableHashPosition};
+use crate::routing::{PartitionAddress, PartitionCallError, PartitionClient, TableHashPosition};
 use crate::transaction_ledger;
 
 /// How long a transaction is retried while its partitions move or elect leaders.
@@ -41,7 +41,7 @@ pub(crate) struct TransactionAction {
 }
 
 /// The actions of a transaction that go to one partition, identified by their indexes in the request.
-struct TransactionParticipant {
+struct TransactionPartitionActions {
     places: Vec<usize>,
     to: PartitionAddress,
     positions: Vec<TableHashPosition>,
@@ -50,7 +50,7 @@ struct TransactionParticipant {
 
 /// The outcome of one attempt at a transaction's two-phase commit.
 enum CommitAttemptOutcome {
-    Committed(Vec<WriteAnswer>),
+    Committed(Vec<ItemWriteResponse>),
     /// The transaction was cancelled. Holds each action's cancellation reason, if it has one.
     Cancelled(Vec<Option<WriteRejection>>),
     /// The transaction was not executed and may be retried: a partition was moving, or had no leader.
@@ -64,7 +64,7 @@ enum CommitAttemptOutcome {
 pub(crate) async fn write(
     context: &RequestContext<'_>,
     actions: &[TransactionAction],
-) -> Result<Vec<WriteAnswer>, ApiError> {
+) -> Result<Vec<ItemWriteResponse>, ApiError> {
     let deadline = Instant::now() + BEGIN_AGAIN;
     loop {
         match attempt(context, actions).await? {
@@ -86,7 +86,7 @@ async fn attempt(
     let txn = TxnId(rand::random());
     let begun_ms = UnixMillis::now().0;
     let parts = parts(calls, actions)?;
-    let mut answers: Vec<WriteAnswer> = vec![WriteAnswer::default(); actions.len()];
+    let mut answers: Vec<ItemWriteResponse> = vec![ItemWriteResponse::default(); actions.len()];
     let mut reasons: Vec<Option<WriteRejection>> = vec![None; actions.len()];
     let mut again = None;
     let mut refused = false;
@@ -117,7 +117,7 @@ async fn attempt(
             _ => CommitAttemptOutcome::Cancelled(reasons),
         });
     }
-    let begun = StartedTransaction {
+    let begun = TransactionTimestamps {
         txn,
         begun_ms,
         stamp_ms,
@@ -127,7 +127,7 @@ async fn attempt(
 
 /// A transaction's id, its start time, and the lowest commit timestamp that all its partitions allow.
 #[derive(Debug, Clone, Copy)]
-struct StartedTransaction {
+struct TransactionTimestamps {
     txn: TxnId,
     begun_ms: u64,
     stamp_ms: u64,
@@ -136,14 +136,14 @@ struct StartedTransaction {
 /// Records a transaction's commit decision in the internal table of decisions, then commits at the partitions.
 async fn decide(
     context: &RequestContext<'_>,
-    StartedTransaction {
+    TransactionTimestamps {
         txn,
         begun_ms,
         stamp_ms,
-    }: StartedTransaction,
+    }: TransactionTimestamps,
     actions: &[TransactionAction],
-    parts: Vec<TransactionParticipant>,
-    answers: Vec<WriteAnswer>,
+    parts: Vec<TransactionPartitionActions>,
+    answers: Vec<ItemWriteResponse>,
 ) -> Result<CommitAttemptOutcome, ApiError> {
     let calls = &context.region.calls;
     let commit = TransactionDecision::Commit { stamp_ms };
@@ -195,8 +195,9 @@ async fn decide(
 fn parts(
     calls: &PartitionClient,
     actions: &[TransactionAction],
-) -> Result<Vec<TransactionParticipant>, ApiError> {
-    let mut parts: BTreeMap<(PartitionNumber, String), TransactionParticipant> = BTreeMap::new();
+) -> Result<Vec<TransactionPartitionActions>, ApiError> {
+    let mut parts: BTreeMap<(PartitionNumber, String), TransactionPartitionActions> =
+        BTreeMap::new();
     for (place, action) in actions.iter().enumerate() {
         let TableHashPosition {
             table, position, ..
@@ -204,14 +205,15 @@ fn parts(
         let route = calls.table(table)?.ok_or_else(ApiError::no_table)?;
         let partition = route.at(IndexNumber::TABLE, *position);
         let number = partition.ok_or_else(ApiError::no_table)?.number;
-        let part = parts
-            .entry((number, table.clone()))
-            .or_insert_with(|| TransactionParticipant {
-                places: Vec::new(),
-                positions: Vec::new(),
-                to: PartitionAddress::Partition(number),
-                writes: Vec::new(),
-            });
+        let part =
+            parts
+                .entry((number, table.clone()))
+                .or_insert_with(|| TransactionPartitionActions {
+                    places: Vec::new(),
+                    positions: Vec::new(),
+                    to: PartitionAddress::Partition(number),
+                    writes: Vec::new(),
+                });
         part.places.push(place);
         part.positions.push(action.position.clone());
         part.writes.push(action.write.clone());
@@ -222,8 +224,8 @@ fn parts(
 async fn prepare_all(
     calls: &Arc<PartitionClient>,
     txn: TxnId,
-    parts: &[TransactionParticipant],
-) -> Vec<(usize, Result<PartitionResponse, RouteError>)> {
+    parts: &[TransactionPartitionActions],
+) -> Vec<(usize, Result<PartitionResponse, PartitionCallError>)> {
     let mut under_way = JoinSet::new();
     for (at, part) in parts.iter().enumerate() {
         let calls = calls.clone();
@@ -242,7 +244,7 @@ async fn prepare_all(
 async fn finish_all(
     calls: &Arc<PartitionClient>,
     txn: TxnId,
-    parts: &[TransactionParticipant],
+    parts: &[TransactionPartitionActions],
     decision: TransactionDecision,
 ) -> bool {
     let mut under_way = JoinSet::new();
@@ -260,7 +262,7 @@ async fn finish(
     txn: TxnId,
     mut left: Vec<TableHashPosition>,
     decision: TransactionDecision,
-) -> Result<(), RouteError> {
+) -> Result<(), PartitionCallError> {
     while let Some(lowest) = left.iter().min_by_key(|at| at.position) {
         let op = PartitionOp::Finish {
             txn,
@@ -270,7 +272,7 @@ async fn finish(
         let PartitionResponse::Finished(last) =
             calls.send_idempotent(&lowest.clone().into(), op).await?
         else {
-            return Err(RouteError::unexpected());
+            return Err(PartitionCallError::unexpected());
         };
         left.retain(|at| at.position > last);
     }

@@ -6,8 +6,8 @@ use crate::api::constraints::{
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::input::{
-    BatchGetInput, BatchWriteInput, GetInput, QueryOrScanInput, TransactGetInput,
-    TransactWriteInput, WriteInput,
+    BatchGetInput, BatchWriteInput, GetItemInput, QueryOrScanInput, SingleItemWriteInput,
+    TransactGetInput, TransactWriteInput,
 };
 use crate::api::items::transact_write::ACTIONS_MAX;
 
@@ -40,7 +40,7 @@ fn word(violations: &mut ConstraintViolations, member: &str, value: Option<&Stri
 }
 
 /// Validates a `GetItem` request against AWS's API model.
-pub(crate) fn get(input: &GetInput) -> Result<(), ApiError> {
+pub(crate) fn get(input: &GetItemInput) -> Result<(), ApiError> {
     let mut violations = ConstraintViolations::newer();
     check_table_name(&mut violations, input.table_name.as_deref());
     word(
@@ -71,7 +71,7 @@ fn attributes_to_get(
 }
 
 /// Validates a `PutItem`, `DeleteItem` or `UpdateItem` request against AWS's API model.
-pub(crate) fn write(input: &WriteInput, puts: bool) -> Result<(), ApiError> {
+pub(crate) fn write(input: &SingleItemWriteInput, puts: bool) -> Result<(), ApiError> {
     let mut violations = ConstraintViolations::newer();
     check_table_name(&mut violations, input.table_name.as_deref());
     for (member, value, set) in [

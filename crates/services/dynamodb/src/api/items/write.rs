@@ -6,21 +6,21 @@ use serde_json::Value;
 
 use quorate_dynamo_lang::json::WireItem;
 use quorate_dynamo_lang::{
-    Condition, ConditionKind, ITEM_BYTES_MAX, Item, KeySchema, ParsedUpdate, Placeholders,
+    Condition, ConditionParameterKind, ITEM_BYTES_MAX, Item, KeySchema, ParsedUpdate, Placeholders,
     check_name, item_bytes,
 };
-use quorate_dynamo_store::{WriteAnswer, WriteOp};
+use quorate_dynamo_store::{ItemWriteResponse, WriteOp};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
-use crate::api::items::input::{WriteInput, read};
+use crate::api::items::input::{SingleItemWriteInput, read};
 use crate::api::items::read_source::check_paths;
 use crate::api::items::response::{body, collection_metrics, refused_write};
 use crate::api::items::{admission, legacy_parameters, table_lookup, validation};
 use crate::messages::{PartitionOp, PartitionResponse};
 use crate::model::{IndexNumber, TableRecord};
-use crate::routing::RouteError;
+use crate::routing::PartitionCallError;
 
 /// The kind of a single-item write: put, delete, update, or a transaction's condition check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,7 +78,7 @@ async fn write_item(
     bytes: &Bytes,
     verb: ItemWriteKind,
 ) -> Result<Vec<u8>, ApiError> {
-    let mut input: WriteInput = read(bytes)?;
+    let mut input: SingleItemWriteInput = read(bytes)?;
     validation::write(&input, verb == ItemWriteKind::Put)?;
     let text = input.table_name.take();
     let name = validation::table_name(context, text.as_deref())?;
@@ -106,7 +106,7 @@ async fn write_item(
         PartitionResponse::Wrote(answer) => *answer,
         PartitionResponse::NotWritten(e) => return Err(refused_write(e, show_old)),
         _ => {
-            return Err(RouteError::unexpected().into());
+            return Err(PartitionCallError::unexpected().into());
         }
     };
     let consumed = consumed(record, &answer);
@@ -147,7 +147,7 @@ fn returned(verb: ItemWriteKind, text: Option<&str>) -> Result<ReturnValuesOptio
     }
 }
 
-fn attributes(returned: ReturnValuesOption, answer: WriteAnswer) -> Option<Item> {
+fn attributes(returned: ReturnValuesOption, answer: ItemWriteResponse) -> Option<Item> {
     match returned {
         ReturnValuesOption::None => None,
         ReturnValuesOption::AllOld => answer.old,
@@ -159,7 +159,10 @@ fn attributes(returned: ReturnValuesOption, answer: WriteAnswer) -> Option<Item>
 }
 
 /// The request's write operation, with its expressions parsed.
-pub(crate) fn write_op(verb: ItemWriteKind, mut input: WriteInput) -> Result<WriteOp, ApiError> {
+pub(crate) fn write_op(
+    verb: ItemWriteKind,
+    mut input: SingleItemWriteInput,
+) -> Result<WriteOp, ApiError> {
     legacy_parameters::check_write(&input, verb == ItemWriteKind::Update)?;
     let names = input.expression_attribute_names.take();
     let values = input.expression_attribute_values.take().map(|v| v.0);
@@ -173,7 +176,7 @@ pub(crate) fn write_op(verb: ItemWriteKind, mut input: WriteInput) -> Result<Wri
     };
     let condition = match &input.condition_expression {
         Some(text) => Some(Condition::parse(
-            ConditionKind::Condition,
+            ConditionParameterKind::Condition,
             text,
             &mut placeholders,
         )?),
@@ -265,7 +268,7 @@ fn check_request_size(op: &WriteOp) -> Result<(), ApiError> {
 }
 
 /// The capacity that a write consumed.
-pub(crate) fn consumed(record: &TableRecord, answer: &WriteAnswer) -> ConsumedCapacity {
+pub(crate) fn consumed(record: &TableRecord, answer: &ItemWriteResponse) -> ConsumedCapacity {
     let bytes = answer.old_bytes.max(answer.new_bytes);
     let mut consumed = ConsumedCapacity::of_table(CapacityUnits::write(bytes as u64));
     for cost in &answer.index_units {

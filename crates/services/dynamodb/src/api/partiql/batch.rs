@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::{Map, Value, json};
 use tokio::task::JoinSet;
 
-use quorate_dynamo_lang::json::{JsonError, read_value};
+use quorate_dynamo_lang::json::{AttributeValueJsonError, read_value};
 use quorate_dynamo_lang::partiql::{PartiqlStatement, SelectStatement};
 use quorate_dynamo_lang::{AttributeValue, Item, item_bytes};
 use quorate_dynamo_store::WriteOp;
@@ -26,11 +26,11 @@ use crate::api::partiql::input::{BatchExecuteInput, BatchStatementInput, shows_o
 use crate::api::partiql::partition_call::StatementPartitionCall;
 use crate::api::partiql::select::one_item;
 use crate::api::partiql::write::{
-    StatementRequestKind, StatementWrite, check_key_types, check_returning, table,
+    StatementWrite, WriteStatementOrigin, check_key_types, check_returning, table,
 };
 use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency, WriteRejection};
 use crate::model::IndexNumber;
-use crate::routing::{RouteError, TableRoute};
+use crate::routing::{PartitionCallError, TableRoute};
 
 /// The error message for a SELECT that does not specify exactly one key.
 const NOT_BY_KEY: &str = "Select statements within BatchExecuteStatement must specify the primary key in the where clause.";
@@ -168,9 +168,11 @@ pub(super) fn parse(
     for parameter in member.parameters.iter().flatten() {
         match read_value(parameter.to_string().as_bytes()) {
             Ok(value) => values.push(value),
-            Err(JsonError::Validation(e)) => return Ok(Err(e.into())),
-            Err(JsonError::Serialization(words)) => return Err(ApiError::serialization(words)),
-            Err(JsonError::Syntax(_)) => return Err(ApiError::serialization("")),
+            Err(AttributeValueJsonError::Validation(e)) => return Ok(Err(e.into())),
+            Err(AttributeValueJsonError::Serialization(words)) => {
+                return Err(ApiError::serialization(words));
+            }
+            Err(AttributeValueJsonError::Syntax(_)) => return Err(ApiError::serialization("")),
         }
     }
     let text = member.statement.as_deref().unwrap_or_default();
@@ -194,7 +196,7 @@ async fn prepare(
             let write = Box::new(StatementWrite::plan(
                 table,
                 other,
-                StatementRequestKind::Statement,
+                WriteStatementOrigin::Statement,
             )?);
             let admitted = admission::write(context, &write.table, &write.op).await?;
             Ok(ValidatedStatement::Write {
@@ -251,7 +253,7 @@ async fn call_all(
     context: &RequestContext<'_>,
     ready: &[Result<ValidatedStatement, ApiError>],
     report: CapacityDetailLevel,
-) -> Vec<Option<Result<PartitionResponse, RouteError>>> {
+) -> Vec<Option<Result<PartitionResponse, PartitionCallError>>> {
     let mut under_way = JoinSet::new();
     for (place, ready) in ready.iter().enumerate() {
         let call = match ready {
@@ -277,7 +279,7 @@ async fn call_all(
 fn respond(
     context: &RequestContext<'_>,
     ready: Result<ValidatedStatement, ApiError>,
-    answer: Option<Result<PartitionResponse, RouteError>>,
+    answer: Option<Result<PartitionResponse, PartitionCallError>>,
     bill: &mut BatchConsumedCapacity,
 ) -> Value {
     let ready = match ready {
@@ -313,7 +315,7 @@ fn respond(
 /// The cost of a write whose condition failed, based on the larger of the stored item and the request's item.
 fn refused_units(
     ready: &ValidatedStatement,
-    answer: &Option<Result<PartitionResponse, RouteError>>,
+    answer: &Option<Result<PartitionResponse, PartitionCallError>>,
 ) -> Option<CapacityUnits> {
     let (
         ValidatedStatement::Write { write, .. },
@@ -333,7 +335,7 @@ fn refused_units(
 fn finish(
     context: &RequestContext<'_>,
     ready: ValidatedStatement,
-    answer: Option<Result<PartitionResponse, RouteError>>,
+    answer: Option<Result<PartitionResponse, PartitionCallError>>,
 ) -> Result<(Option<Value>, ConsumedCapacity), ApiError> {
     let answer =
         answer.ok_or_else(|| ApiError::internal("A statement in the batch was interrupted"))??;
@@ -351,7 +353,7 @@ fn finish(
             let item = item.map(|item| item_value(&select.project(&item)));
             Ok((item, ConsumedCapacity::of_table(units)))
         }
-        (ValidatedStatement::Read { .. }, _) => Err(RouteError::unexpected().into()),
+        (ValidatedStatement::Read { .. }, _) => Err(PartitionCallError::unexpected().into()),
         (
             ValidatedStatement::Write {
                 write,

@@ -17,7 +17,7 @@ use crate::api::items::write::consumed;
 use crate::api::partiql::input::{ExecuteStatementInput, shows_old, values};
 use crate::api::partiql::next_token::{NextTokenCodec, SelectPagePosition};
 use crate::api::partiql::select::{SelectOptions, run};
-use crate::api::partiql::write::{StatementRequestKind, StatementWrite, check_returning, table};
+use crate::api::partiql::write::{StatementWrite, WriteStatementOrigin, check_returning, table};
 
 /// The error message for EXISTS outside a transaction.
 pub(super) const EXISTS_OUTSIDE: &str =
@@ -90,7 +90,7 @@ async fn write_item(
     let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let show_old = shows_old(input.return_values_on_condition_check_failure.as_deref());
     let table = table(context, statement.table())?;
-    let write = StatementWrite::plan(table, statement, StatementRequestKind::Statement)?;
+    let write = StatementWrite::plan(table, statement, WriteStatementOrigin::Statement)?;
     let admitted = admission::write(context, &write.table, &write.op).await?;
     let calls = context.region.calls.clone();
     let answer = write.call(show_old).make(calls).await?;

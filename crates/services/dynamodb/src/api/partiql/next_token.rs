@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use quorate_dynamo_lang::json::{ValueRef, WireItem};
+use quorate_dynamo_lang::json::{AttributeValueAsJson, WireItem};
 use quorate_dynamo_lang::{AttributeValue, Item};
 
 use crate::api::error::ApiError;
@@ -45,7 +45,7 @@ impl NextTokenCodec {
         digest.update(statement.len().to_be_bytes());
         digest.update(statement);
         for value in parameters {
-            let text = serde_json::to_vec(&ValueRef(value)).unwrap_or_default();
+            let text = serde_json::to_vec(&AttributeValueAsJson(value)).unwrap_or_default();
             digest.update(text);
         }
         NextTokenCodec { digest }

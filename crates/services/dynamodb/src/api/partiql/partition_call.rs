@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
-use crate::routing::{PartitionClient, RouteError, TableHashPosition};
+use crate::routing::{PartitionCallError, PartitionClient, TableHashPosition};
 
 /// One statement's RPC to a partition.
 #[derive(Debug, Clone)]
@@ -19,7 +19,7 @@ impl StatementPartitionCall {
     pub(super) async fn make(
         self,
         calls: Arc<PartitionClient>,
-    ) -> Result<PartitionResponse, RouteError> {
+    ) -> Result<PartitionResponse, PartitionCallError> {
         let to = self.to.into();
         match self.freshness {
             Some(freshness) => calls.read(&to, freshness, self.op).await,

@@ -5,8 +5,8 @@ use quorate_dynamo_lang::partiql::{
     named_item,
 };
 use quorate_dynamo_lang::{Item, KeySchema};
-use quorate_wire::access::condition_keys;
-use quorate_wire::access::{ContextDepth, RequiredPermission};
+use quorate_wire::call_permissions::condition_keys;
+use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
@@ -15,13 +15,13 @@ use crate::api::partiql::input::{
     BatchExecuteInput, ExecuteStatementInput, ExecuteTransactionInput, values,
 };
 use crate::api::partiql::{batch, select};
-use crate::api::permissions::{ConditionKeyValues, IamTableAccess};
+use crate::api::permissions::{IamConditionInputs, IamTableAccess};
 
 /// The permissions of each statement.
 pub(crate) fn needs(
     context: &RequestContext<'_>,
     body: &[u8],
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 ) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let parse = |text: Option<String>, parameters| {
         PartiqlStatement::parse(&text.unwrap_or_default(), &values(parameters))
@@ -80,7 +80,7 @@ fn describe(
     statement: &PartiqlStatement,
     on_failure: Option<&str>,
     keys: &KeySchema,
-    touched: &mut ConditionKeyValues,
+    touched: &mut IamConditionInputs,
 ) {
     let (condition, returning) = match statement {
         PartiqlStatement::Select(select) => return describe_select(select, keys, touched),
@@ -116,7 +116,7 @@ fn describe(
 fn describe_select(
     statement: &SelectStatement,
     keys: &KeySchema,
-    touched: &mut ConditionKeyValues,
+    touched: &mut IamConditionInputs,
 ) {
     touched.paths(statement.condition.attributes());
     touched.paths(

@@ -5,16 +5,16 @@ use quorate_dynamo_lang::partiql::{
 };
 use quorate_dynamo_lang::{
     AttributeValue, Condition, DocumentPath, Item, KeyCondition, KeySchema, Projection,
-    SortCondition,
+    SortKeyCondition,
 };
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::{CapacityUnits, ConsumedCapacity};
 use crate::api::items::get::fetch;
-use crate::api::items::pages::{PAGE_BYTES_MAX, QueryOrScanPage, ResultPageReader};
 use crate::api::items::query_and_scan::cost;
-use crate::api::items::read_source::{QueryOrScanSource, TableOrIndexKind};
+use crate::api::items::read_source::{QueryOrScanSource, ReadSourceKind};
+use crate::api::items::result_page::{PAGE_BYTES_MAX, QueryOrScanPage, ResultPageReader};
 use crate::api::items::selection::{AttributeSelection, holds, select_of};
 use crate::api::items::{admission, get, start_key, table_lookup};
 use crate::api::partiql::next_token::SelectPagePosition;
@@ -145,8 +145,7 @@ fn freshness(
     consistent: Option<bool>,
 ) -> Result<ReadConsistency, ApiError> {
     let freshness = get::freshness(consistent);
-    if freshness == ReadConsistency::Strong
-        && matches!(source.rows, TableOrIndexKind::Global { .. })
+    if freshness == ReadConsistency::Strong && matches!(source.rows, ReadSourceKind::Global { .. })
     {
         return Err(ApiError::validation(
             "Strongly consistent read is not supported on Global Secondary Indexes",
@@ -207,10 +206,10 @@ fn refuse_unprojected(
     let (KeyAccessPlan::Items { rest, .. } | KeyAccessPlan::Partitions { rest, .. }) = plan else {
         return Ok(());
     };
-    let (TableOrIndexKind::Local {
+    let (ReadSourceKind::Local {
         name, projection, ..
     }
-    | TableOrIndexKind::Global {
+    | ReadSourceKind::Global {
         name, projection, ..
     }) = source.rows
     else {
@@ -243,7 +242,7 @@ fn exact_key_condition(key: &Item, keys: &KeySchema) -> KeyCondition {
     KeyCondition {
         hash: pick(&keys.hash),
         range_equals,
-        range: range.map(|(name, value)| (name, SortCondition::Eq(value))),
+        range: range.map(|(name, value)| (name, SortKeyCondition::Eq(value))),
     }
 }
 
@@ -265,7 +264,7 @@ impl SelectExecution<'_> {
         from: SelectPagePosition,
     ) -> Result<SelectPage, ApiError> {
         match plan {
-            KeyAccessPlan::Items { keys, rest } if self.source.rows == TableOrIndexKind::Table => {
+            KeyAccessPlan::Items { keys, rest } if self.source.rows == ReadSourceKind::Table => {
                 self.items(keys, &rest, from).await
             }
             KeyAccessPlan::Items { keys, rest } => {

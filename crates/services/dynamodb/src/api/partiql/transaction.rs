@@ -24,10 +24,10 @@ use crate::api::items::transaction_coordinator::TransactionAction;
 use crate::api::partiql::input::{ExecuteTransactionInput, shows_old, values};
 use crate::api::partiql::select::one_item;
 use crate::api::partiql::write::{
-    DUPLICATE, StatementRequestKind, StatementWrite, existing, returning, table,
+    DUPLICATE, StatementWrite, WriteStatementOrigin, existing, returning, table,
 };
 use crate::routing::TableRoute;
-use crate::transaction_ledger::RequestToken;
+use crate::transaction_ledger::IdempotencyToken;
 
 const NOT_BY_KEY: &str =
     "Select statements within ExecuteTransaction must specify the primary key in the where clause.";
@@ -163,7 +163,7 @@ fn want(member: TransactionStatement) -> Result<(SelectStatement, PlannedTransac
 async fn write_all(
     context: &RequestContext<'_>,
     members: Vec<TransactionStatement>,
-    token: Option<&RequestToken>,
+    token: Option<&IdempotencyToken>,
     report: CapacityDetailLevel,
 ) -> Result<Vec<u8>, ApiError> {
     let mut reasons = CancellationReasons::new();
@@ -172,7 +172,7 @@ async fn write_all(
     for member in members {
         let show_old = member.show_old;
         let write = member.table.and_then(|table| {
-            StatementWrite::plan(table, member.statement, StatementRequestKind::Transaction)
+            StatementWrite::plan(table, member.statement, WriteStatementOrigin::Transaction)
         });
         reasons.push(match write {
             Ok(write) => {

@@ -7,7 +7,7 @@ use quorate_dynamo_lang::partiql::{
     named_item,
 };
 use quorate_dynamo_lang::{Condition, Item, KeySchema};
-use quorate_dynamo_store::{WriteAnswer, WriteOp};
+use quorate_dynamo_store::{ItemWriteResponse, WriteOp};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
@@ -16,7 +16,7 @@ use crate::api::items::table_lookup;
 use crate::api::items::write::check_against;
 use crate::api::partiql::partition_call::StatementPartitionCall;
 use crate::messages::{PartitionOp, PartitionResponse, WriteRejection};
-use crate::routing::{RouteError, TableHashPosition, TableRoute};
+use crate::routing::{PartitionCallError, TableHashPosition, TableRoute};
 
 /// The single-item write that a PartiQL statement requests, validated against its table.
 #[derive(Clone)]
@@ -38,7 +38,7 @@ impl StatementWrite {
     pub(super) fn plan(
         table: Arc<TableRoute>,
         statement: PartiqlStatement,
-        within: StatementRequestKind,
+        within: WriteStatementOrigin,
     ) -> Result<StatementWrite, ApiError> {
         let record = &table.table.record;
         let schema = record.schema();
@@ -47,7 +47,7 @@ impl StatementWrite {
         let inserts = matches!(statement, PartiqlStatement::Insert(_));
         let returning = returning(&statement);
         let op = write_op(statement, &names, within.incomplete_key_message())?;
-        if within == StatementRequestKind::Statement {
+        if within == WriteStatementOrigin::Statement {
             let given = match &op {
                 WriteOp::Put { item, .. } => item,
                 other => other.key(),
@@ -88,7 +88,7 @@ impl StatementWrite {
         &self,
         answer: PartitionResponse,
         show_old: bool,
-    ) -> Result<WriteAnswer, ApiError> {
+    ) -> Result<ItemWriteResponse, ApiError> {
         match answer {
             PartitionResponse::Wrote(answer) => Ok(*answer),
             PartitionResponse::NotWritten(WriteRejection::ConditionFailed { .. })
@@ -97,12 +97,12 @@ impl StatementWrite {
                 Err(ApiError::dynamodb("DuplicateItemException", DUPLICATE))
             }
             PartitionResponse::NotWritten(e) => Err(refused_write(e, show_old)),
-            _ => Err(RouteError::unexpected().into()),
+            _ => Err(PartitionCallError::unexpected().into()),
         }
     }
 
     /// The attributes that the statement's RETURNING clause asks for; none if there are none to return.
-    pub(super) fn returned(&self, answer: WriteAnswer) -> Option<Item> {
+    pub(super) fn returned(&self, answer: ItemWriteResponse) -> Option<Item> {
         match self.returning? {
             ReturningClause::AllOld => answer.old,
             ReturningClause::ModifiedOld => answer.updated_old,
@@ -117,21 +117,21 @@ impl StatementWrite {
 pub(super) const DUPLICATE: &str = "Duplicate primary key exists in table";
 /// The kind of request that contains a write. AWS words key errors differently in a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum StatementRequestKind {
+pub(super) enum WriteStatementOrigin {
     /// The PartiQL statement is in an `ExecuteStatement` or `BatchExecuteStatement` request.
     Statement,
     /// The PartiQL statement is in an `ExecuteTransaction` request.
     Transaction,
 }
 
-impl StatementRequestKind {
+impl WriteStatementOrigin {
     /// AWS's error message for a PartiQL write that does not specify the item's full primary key.
     fn incomplete_key_message(self) -> &'static str {
         match self {
-            StatementRequestKind::Statement => {
+            WriteStatementOrigin::Statement => {
                 "Where clause does not contain a mandatory equality on all key attributes"
             }
-            StatementRequestKind::Transaction => {
+            WriteStatementOrigin::Transaction => {
                 "The provided key element does not match the schema"
             }
         }
@@ -264,7 +264,7 @@ mod tests {
         write_op(
             statement,
             &["pk", "sk"],
-            StatementRequestKind::Statement.incomplete_key_message(),
+            WriteStatementOrigin::Statement.incomplete_key_message(),
         )
         .map_err(|e| e.message)
     }
@@ -280,7 +280,7 @@ mod tests {
         ] {
             assert_eq!(
                 op(text).unwrap_err(),
-                StatementRequestKind::Statement.incomplete_key_message(),
+                WriteStatementOrigin::Statement.incomplete_key_message(),
                 "{text}"
             );
         }

@@ -1,25 +1,27 @@
 //! The permissions that operations on items need. A batch has its own IAM action. Each part of a transaction needs the action of
 //! its single-item operation.
 
-use quorate_wire::access::condition_keys;
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::condition_keys;
+use quorate_wire::model::OperationEnum;
 use serde::Deserialize;
 
-use quorate_dynamo_lang::{Condition, ConditionKind, ParsedUpdate, Placeholders, Projection};
-use quorate_wire::access::{ContextDepth, RequiredPermission};
+use quorate_dynamo_lang::{
+    Condition, ConditionParameterKind, ParsedUpdate, Placeholders, Projection,
+};
+use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::get::projection;
 use crate::api::items::input::{
-    BatchGetInput, BatchWriteInput, GetInput, QueryOrScanInput, TransactGetInput,
-    TransactWriteInput, WriteInput, read,
+    BatchGetInput, BatchWriteInput, GetItemInput, QueryOrScanInput, SingleItemWriteInput,
+    TransactGetInput, TransactWriteInput, read,
 };
 use crate::api::items::query_and_scan::key_condition;
 use crate::api::items::read_source::QueryOrScanSource;
 use crate::api::model::Op;
 use crate::api::partiql;
-use crate::api::permissions::{ConditionKeyValues, IamTableAccess, tables};
+use crate::api::permissions::{IamConditionInputs, IamTableAccess, tables};
 
 /// The most tables in a batch, or actions in a transaction.
 const PARTS_MAX: usize = 100;
@@ -36,13 +38,13 @@ struct AuthorizationParams {
 pub(crate) fn needs(
     context: &RequestContext<'_>,
     body: &[u8],
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 ) -> Result<Vec<RequiredPermission>, ApiError> {
     let Some(operation) = Op::parse(context.operation) else {
         return Ok(Vec::new());
     };
     if operation == Op::GetItem
-        && depth < ContextDepth::Keys
+        && depth < RequiredContextLevel::Keys
         && let Some(need) = get_item(context, body, depth)?
     {
         return Ok(vec![need]);
@@ -98,9 +100,9 @@ pub(crate) fn needs(
 fn get_item(
     context: &RequestContext<'_>,
     body: &[u8],
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 ) -> Result<Option<RequiredPermission>, ApiError> {
-    let input: Box<GetInput> = Box::new(read(body)?);
+    let input: Box<GetItemInput> = Box::new(read(body)?);
     let Some(key) = &input.key else {
         return Ok(None);
     };
@@ -124,12 +126,12 @@ fn parts<T>(all: Option<impl IntoIterator<Item = T>>) -> impl Iterator<Item = T>
     all.into_iter().flatten().take(PARTS_MAX + 1)
 }
 
-fn project(projection: Option<Projection>, touched: &mut ConditionKeyValues) {
+fn project(projection: Option<Projection>, touched: &mut IamConditionInputs) {
     touched.select(projection.is_some(), None);
     touched.paths(projection.iter().flat_map(Projection::paths));
 }
 
-fn get(input: GetInput, touched: &mut ConditionKeyValues) -> Result<(), ApiError> {
+fn get(input: GetItemInput, touched: &mut IamConditionInputs) -> Result<(), ApiError> {
     project(
         projection(
             input.projection_expression.as_deref(),
@@ -142,7 +144,7 @@ fn get(input: GetInput, touched: &mut ConditionKeyValues) -> Result<(), ApiError
     Ok(())
 }
 
-fn write(input: WriteInput, touched: &mut ConditionKeyValues) -> Result<(), ApiError> {
+fn write(input: SingleItemWriteInput, touched: &mut IamConditionInputs) -> Result<(), ApiError> {
     let mut placeholders = Placeholders::new(
         input.expression_attribute_names,
         input.expression_attribute_values.map(|values| values.0),
@@ -152,7 +154,8 @@ fn write(input: WriteInput, touched: &mut ConditionKeyValues) -> Result<(), ApiE
     }
     if let Some(text) = &input.condition_expression {
         touched.paths(
-            Condition::parse(ConditionKind::Condition, text, &mut placeholders)?.attributes(),
+            Condition::parse(ConditionParameterKind::Condition, text, &mut placeholders)?
+                .attributes(),
         );
     }
     touched
@@ -175,7 +178,7 @@ fn search(
     mut input: QueryOrScanInput,
     is_query: bool,
     source: &QueryOrScanSource<'_>,
-    touched: &mut ConditionKeyValues,
+    touched: &mut IamConditionInputs,
 ) -> Result<(), ApiError> {
     let values = input
         .expression_attribute_values
@@ -199,8 +202,9 @@ fn search(
         None => {}
     }
     if let Some(text) = &input.filter_expression {
-        touched
-            .paths(Condition::parse(ConditionKind::Filter, text, &mut placeholders)?.attributes());
+        touched.paths(
+            Condition::parse(ConditionParameterKind::Filter, text, &mut placeholders)?.attributes(),
+        );
     }
     if let Some(text) = &input.projection_expression {
         touched.paths(Projection::parse(text, &mut placeholders)?.paths());
@@ -227,7 +231,7 @@ fn search(
 fn batch_get(
     context: &RequestContext<'_>,
     input: BatchGetInput,
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 ) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let needs = parts(input.request_items).map(|(table, part)| {
         on("BatchGetItem", Some(&table)).needs(context, depth, |_, touched| {
@@ -249,7 +253,7 @@ fn batch_get(
 fn batch_write(
     context: &RequestContext<'_>,
     input: BatchWriteInput,
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 ) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let needs = parts(input.request_items).map(|(table, requests)| {
         on("BatchWriteItem", Some(&table)).needs(context, depth, |_, touched| {
@@ -269,7 +273,7 @@ fn batch_write(
 fn transact_get(
     context: &RequestContext<'_>,
     input: TransactGetInput,
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 ) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let gets = parts(input.transact_items).map(|part| part.get.unwrap_or_default());
     gets.map(|mut input| {
@@ -282,7 +286,7 @@ fn transact_get(
 fn transact_write(
     context: &RequestContext<'_>,
     input: TransactWriteInput,
-    depth: ContextDepth,
+    depth: RequiredContextLevel,
 ) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let all = input.transact_items.into_iter().flatten();
     let all = all.flat_map(|it| {

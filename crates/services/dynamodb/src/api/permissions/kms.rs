@@ -3,7 +3,7 @@
 use quorate_base::Arn;
 use quorate_control::{CatalogError, View};
 use quorate_kms::CallingService;
-use quorate_wire::access::RequiredPermission;
+use quorate_wire::call_permissions::RequiredPermission;
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;

@@ -11,4 +11,4 @@ mod tables;
 
 pub(super) use items::needs;
 pub use resource::complete;
-pub(super) use table_access::{ConditionKeyValues, IamTableAccess};
+pub(super) use table_access::{IamConditionInputs, IamTableAccess};

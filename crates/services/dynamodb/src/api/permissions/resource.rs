@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use quorate_base::Arn;
 use quorate_control::{CatalogError, View};
-use quorate_wire::access::{AllowRequirement, OwnerLookup, RequiredPermission};
-use quorate_wire::access::{Policy, PolicyKind};
+use quorate_wire::call_permissions::{
+    ExplicitAllowRequirement, OwnerDataToFetch, RequiredPermission,
+};
+use quorate_wire::call_permissions::{Policy, PolicyKind};
 
 use super::kms::TableEncryptionContext;
-use crate::model::{Backup, TableRecord};
+use crate::model::{TableBackupRecord, TableRecord};
 
 /// Adds the IAM policy context of one of this region's tables or backups to a required permission. A table's resource policy covers
 /// only the table itself.
@@ -19,14 +21,14 @@ pub fn complete(
     view: &View,
     arn: &Arn,
     need: RequiredPermission,
-    lookup: OwnerLookup,
+    lookup: OwnerDataToFetch,
 ) -> Result<Vec<RequiredPermission>, CatalogError> {
     let path = arn.resource.strip_prefix("table/").unwrap_or_default();
     let (name, below) = path.split_once('/').unwrap_or((path, ""));
     let table = view.read::<TableRecord>(name)?.map(|stored| stored.record);
     let backup = below
         .strip_prefix("backup/")
-        .map(|id| view.read::<Backup>(id))
+        .map(|id| view.read::<TableBackupRecord>(id))
         .transpose()?
         .flatten()
         .map(|stored| stored.record.table);
@@ -42,13 +44,13 @@ pub fn complete(
     let policy = tagged.resource_policy.as_ref().filter(|_| below.is_empty());
     let policy = policy.map(|text| Arc::new(Policy::stored(text, PolicyKind::Resource)));
     let mut needs = vec![need.resource_tags(&tagged.tags).under(policy)];
-    if lookup == OwnerLookup::Data {
+    if lookup == OwnerDataToFetch::Data {
         let on_key = TableEncryptionContext::new(name, arn.account.as_str())
             .decrypt(view, backup.as_ref().unwrap_or(tagged))?;
         needs.extend(
             on_key
                 .into_iter()
-                .map(|need| need.demanding(AllowRequirement::AllowIfStrict)),
+                .map(|need| need.demanding(ExplicitAllowRequirement::AllowIfStrict)),
         );
     }
     Ok(needs)

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use quorate_wire::access::condition_keys;
-use quorate_wire::access::condition_keys::ConditionKey;
+use quorate_wire::call_permissions::condition_keys;
+use quorate_wire::call_permissions::condition_keys::ConditionKey;
 
 use quorate_dynamo_lang::{AttributeValue, DocumentPath, Item};
-use quorate_wire::access::{ContextDepth, RequiredPermission};
+use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission};
 
 use crate::api::constraints::table_of;
 use crate::api::context::RequestContext;
@@ -35,7 +35,7 @@ pub(crate) struct IamTableAccess<'a> {
 
 /// The items, attributes and other values that a request names, from which its IAM condition keys are built.
 #[derive(Default)]
-pub(crate) struct ConditionKeyValues {
+pub(crate) struct IamConditionInputs {
     /// The item keys or whole items that the request contains.
     pub(crate) items: Vec<Item>,
     pub(crate) attributes: BTreeSet<String>,
@@ -46,7 +46,7 @@ pub(crate) struct ConditionKeyValues {
     pub(crate) is_unknown: bool,
 }
 
-impl ConditionKeyValues {
+impl IamConditionInputs {
     pub(crate) fn paths<'p>(&mut self, paths: impl IntoIterator<Item = &'p DocumentPath>) {
         self.attributes
             .extend(paths.into_iter().map(|path| path.attribute.clone()));
@@ -113,7 +113,7 @@ impl IamTableAccess<'_> {
     pub(super) fn need_of_item(
         &self,
         context: &RequestContext<'_>,
-        depth: ContextDepth,
+        depth: RequiredContextLevel,
         key: &Item,
     ) -> Result<Option<RequiredPermission>, ApiError> {
         let (need, route) = self.resolve(context)?;
@@ -121,8 +121,8 @@ impl IamTableAccess<'_> {
             return Ok(None);
         };
         Ok(match depth.max(policy_depth(&need)) {
-            ContextDepth::Resources => Some(need),
-            ContextDepth::LeadingKeys => {
+            RequiredContextLevel::Resources => Some(need),
+            RequiredContextLevel::LeadingKeys => {
                 let leading = route
                     .table
                     .record
@@ -134,7 +134,7 @@ impl IamTableAccess<'_> {
                     leading.and_then(|element| key_text(key.get(&element.name)?)),
                 ))
             }
-            ContextDepth::Keys => None,
+            RequiredContextLevel::Keys => None,
         })
     }
 
@@ -143,21 +143,21 @@ impl IamTableAccess<'_> {
     pub(crate) fn needs(
         &self,
         context: &RequestContext<'_>,
-        depth: ContextDepth,
-        describe: impl FnOnce(&QueryOrScanSource<'_>, &mut ConditionKeyValues) -> Result<(), ApiError>,
+        depth: RequiredContextLevel,
+        describe: impl FnOnce(&QueryOrScanSource<'_>, &mut IamConditionInputs) -> Result<(), ApiError>,
     ) -> Result<Vec<RequiredPermission>, ApiError> {
         let (mut need, route) = self.resolve(context)?;
         let Some(route) = route else {
             return Ok(vec![need.with_unknown_keys()]);
         };
-        if depth.max(policy_depth(&need)) == ContextDepth::Resources {
+        if depth.max(policy_depth(&need)) == RequiredContextLevel::Resources {
             return Ok(vec![need]);
         }
         need = need.resource_tags(&route.table.record.tags);
         let Ok(source) = QueryOrScanSource::find(&route.table.record, self.index) else {
             return Ok(vec![need.with_unknown_service_keys()]);
         };
-        let mut touched = ConditionKeyValues::default();
+        let mut touched = IamConditionInputs::default();
         describe(&source, &mut touched)?;
         if touched.is_unknown {
             return Ok(vec![need.with_unknown_service_keys()]);
@@ -206,10 +206,10 @@ impl IamTableAccess<'_> {
     }
 }
 
-fn policy_depth(need: &RequiredPermission) -> ContextDepth {
+fn policy_depth(need: &RequiredPermission) -> RequiredContextLevel {
     need.policy
         .as_ref()
-        .map_or(ContextDepth::Resources, |policy| policy.depth())
+        .map_or(RequiredContextLevel::Resources, |policy| policy.depth())
 }
 
 /// A key value as policies see it. Numbers are normalized, so `1.0` does not get past a Deny of `1`.

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_wire::access::{AllowRequirement, OwnerLookup, PolicyKind, RequiredPermission};
-use quorate_wire::model::Operations;
+use quorate_wire::call_permissions::{
+    ExplicitAllowRequirement, OwnerDataToFetch, PolicyKind, RequiredPermission,
+};
+use quorate_wire::model::OperationEnum;
 use serde_json::Value;
 
 use quorate_base::Arn;
 use quorate_kms::CallingService;
-use quorate_wire::access::with_tagging;
+use quorate_wire::call_permissions::with_tagging;
 
 use super::kms::{TableEncryptionContext, with_item_needs};
 use crate::api::context::RequestContext;
@@ -64,7 +66,7 @@ pub(super) fn needs(
             let backups = RequiredPermission::new(own.action, own.resource + "/backup/*");
             vec![
                 on(context, operation, "*"),
-                backups.demanding(AllowRequirement::Sufficient),
+                backups.demanding(ExplicitAllowRequirement::Sufficient),
             ]
         }
         Op::ListStreams => vec![RequiredPermission::new(
@@ -79,8 +81,8 @@ pub(super) fn needs(
             let name = own.resource.rsplit('/').next().unwrap_or_default();
             let arn = format!("arn:aws:dynamodb::{}:global-table/{name}", context.account);
             let demand = match operation {
-                Op::CreateGlobalTable => AllowRequirement::AllowIfStrict,
-                _ => AllowRequirement::Sufficient,
+                Op::CreateGlobalTable => ExplicitAllowRequirement::AllowIfStrict,
+                _ => ExplicitAllowRequirement::Sufficient,
             };
             let global = RequiredPermission::new(&own.action, arn).demanding(demand);
             vec![own, global]
@@ -141,13 +143,13 @@ pub(super) fn needs(
             let mut needs = if is_live_here {
                 with_item_needs(context, vec![own])?
             } else {
-                vec![own.looked_up(OwnerLookup::Data)]
+                vec![own.looked_up(OwnerDataToFetch::Data)]
             };
             needs.push(target.clone());
             if operation == Op::RestoreTableFromBackup {
                 let own = target.for_action("dynamodb:RestoreTableFromBackup");
                 // AWS's reference lists the table, but SAM's policy for restores does without it.
-                needs.push(own.demanding(AllowRequirement::NoDeny));
+                needs.push(own.demanding(ExplicitAllowRequirement::NoDeny));
             }
             needs.extend(FILLING.map(|action| step(&target, action)));
             needs.extend(attaching(
@@ -182,7 +184,7 @@ fn on(context: &RequestContext<'_>, operation: Op, named: &str) -> RequiredPermi
             context.table_arn(named.split_once(":table/").map_or(named, |(_, path)| path)),
         ),
     };
-    need.looked_up(OwnerLookup::Resource)
+    need.looked_up(OwnerDataToFetch::Resource)
 }
 
 /// The permission for an operation on a table that the call creates, and that has neither tags nor a policy yet.
@@ -190,7 +192,7 @@ fn step(table: &RequiredPermission, operation: Op) -> RequiredPermission {
     RequiredPermission::new(format!("dynamodb:{}", operation.name()), &table.resource)
         .in_resource_region()
         .via("dynamodb")
-        .demanding(AllowRequirement::AllowIfStrict)
+        .demanding(ExplicitAllowRequirement::AllowIfStrict)
 }
 
 fn objects(action: &str, prefix: &str) -> RequiredPermission {
@@ -296,7 +298,8 @@ fn replicas(
     for (region, _) in &created {
         let replica = there("CreateTableReplica", region);
         needs.extend([
-            own.for_action("dynamodb:Scan").looked_up(OwnerLookup::Data),
+            own.for_action("dynamodb:Scan")
+                .looked_up(OwnerDataToFetch::Data),
             replica.clone(),
             step(&replica, Op::CreateTable),
         ]);
@@ -305,7 +308,7 @@ fn replicas(
     for (region, key) in &updated {
         needs.push(
             there("UpdateTable", region)
-                .looked_up(key.map_or(OwnerLookup::Resource, |_| OwnerLookup::Data)),
+                .looked_up(key.map_or(OwnerDataToFetch::Resource, |_| OwnerDataToFetch::Data)),
         );
     }
     for (region, key) in created
@@ -329,14 +332,14 @@ fn replicas(
         let replica = there("DeleteTableReplica", region);
         needs.extend(
             [replica.clone(), step(&replica, Op::DeleteTable)]
-                .map(|need| need.looked_up(OwnerLookup::Resource)),
+                .map(|need| need.looked_up(OwnerDataToFetch::Resource)),
         );
     }
     for verb in ["Create", "Delete"] {
         for (region, _) in requested(m::GlobalTableWitnessUpdates, verb)? {
             needs.push(
                 there(&format!("{verb}GlobalTableWitness"), region)
-                    .demanding(AllowRequirement::AllowIfStrict),
+                    .demanding(ExplicitAllowRequirement::AllowIfStrict),
             );
         }
     }

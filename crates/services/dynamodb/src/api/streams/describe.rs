@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::StoredRecord;
-use quorate_dynamo_store::{ChangeLogExtent, StreamShard};
+use quorate_dynamo_store::{ChangeLogSnapshot, StreamShard};
 
 use crate::api::constraints::{JsonFields, required, split_subresource_arn};
 use crate::api::context::RequestContext;
@@ -13,7 +13,7 @@ use crate::api::response::{page, present, seconds};
 use crate::api::streams::identifiers::{label, sequence_name, shard_name, stream_arn, view_name};
 use crate::api::tables::key_schema;
 use crate::model::{TableRecord, TableStatus, TableStream, name_of};
-use crate::routing::RouteError;
+use crate::routing::PartitionCallError;
 
 const PAGE_MAX: usize = 100;
 
@@ -135,7 +135,14 @@ pub(super) async fn describe(
 async fn with_extents(
     context: &RequestContext<'_>,
     arn: &str,
-) -> Result<(StoredRecord<TableRecord>, TableStream, Vec<ChangeLogExtent>), ApiError> {
+) -> Result<
+    (
+        StoredRecord<TableRecord>,
+        TableStream,
+        Vec<ChangeLogSnapshot>,
+    ),
+    ApiError,
+> {
     let mut is_first = true;
     loop {
         let (table, stream) = find(context, arn).await?;
@@ -151,7 +158,7 @@ async fn with_extents(
         };
         match extents {
             // The table was deleted meanwhile, which moved its record to another catalog id. Look the stream up once more.
-            Err(RouteError::Gone) if is_first => is_first = false,
+            Err(PartitionCallError::Gone) if is_first => is_first = false,
             extents => return Ok((table, stream, extents?)),
         }
     }

@@ -9,20 +9,20 @@ use quorate_dynamo_store::{ChangeConsumerId, ChangeSequence, PartitionId, ShardI
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::model::{StreamView, TableStream, name_of};
+use crate::model::{StreamImageSelection, TableStream, name_of};
 
 /// The stream view types, in the order of AWS's model. In the array index, bit 0 means new images, and bit 1 old images.
 pub(crate) const VIEW_TYPES: [&str; 4] =
     ["KEYS_ONLY", "NEW_IMAGE", "OLD_IMAGE", "NEW_AND_OLD_IMAGES"];
 const ITERATOR_TTL_MS: u64 = 15 * 60 * 1_000;
 
-pub(crate) fn view_name(view: StreamView) -> &'static str {
+pub(crate) fn view_name(view: StreamImageSelection) -> &'static str {
     VIEW_TYPES[usize::from(view.old) * 2 + usize::from(view.new)]
 }
 
 /// Parses one of `VIEW_TYPES`.
-pub(crate) fn view_of(name: &str) -> StreamView {
-    StreamView {
+pub(crate) fn view_of(name: &str) -> StreamImageSelection {
+    StreamImageSelection {
         old: name.contains("OLD"),
         new: name.contains("NEW"),
     }

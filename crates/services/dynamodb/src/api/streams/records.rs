@@ -14,12 +14,13 @@ use crate::api::streams::describe::{find, find_by, not_found};
 use crate::api::streams::identifiers::{
     ShardIterator, sequence_name, sequence_of, shard_of, view_name,
 };
-use crate::api::usage_metrics::{RETURNED_BYTES, UsageSubject};
+use crate::api::usage_metrics::{RETURNED_BYTES, UsageMetricScope};
 use crate::messages::{
-    ChangeLogOp, PartitionOp, PartitionResponse, ShardPage, ShardReadRequest, ShardStartPosition,
+    ChangeLogRequest, PartitionOp, PartitionResponse, ShardPage, ShardReadRequest,
+    ShardStartPosition,
 };
 use crate::model::{PartitionNumber, PartitionRecord, TableRecord, TableStream};
-use crate::routing::{PartitionAddress, RouteError};
+use crate::routing::{PartitionAddress, PartitionCallError};
 
 const RECORDS_MAX: usize = 1_000;
 const ITERATOR_TYPES: [&str; 5] = [
@@ -136,7 +137,7 @@ pub(super) async fn records(
             (RETURNED_BYTES, sizes.sum()),
         ] {
             context.region.usage.count(
-                UsageSubject::Stream(table.number, tap.0),
+                UsageMetricScope::Stream(table.number, tap.0),
                 metric,
                 value as f64,
             );
@@ -169,7 +170,7 @@ async fn read(
         .calls
         .send_idempotent(
             &PartitionAddress::Partition(number),
-            PartitionOp::Changes(ChangeLogOp::Shard(request)),
+            PartitionOp::Changes(ChangeLogRequest::Shard(request)),
         )
         .await?
     {
@@ -180,7 +181,7 @@ async fn read(
             "TrimmedDataAccessException",
             "The operation attempted to read past the oldest stream record in a shard.",
         )),
-        _ => Err(RouteError::unexpected().into()),
+        _ => Err(PartitionCallError::unexpected().into()),
     }
 }
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::api::constraints::{JsonFields, required, table_of};
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
-use crate::model::{ContributorInsights, IndexNumber, TableRecord};
+use crate::model::{ContributorInsightsSetting, IndexNumber, TableRecord};
 
 const MODE: &str = "ContributorInsightsMode";
 const MODES: [&str; 2] = ["ACCESSED_AND_THROTTLED_KEYS", "THROTTLED_KEYS"];
@@ -30,7 +30,11 @@ fn index_of(table: &TableRecord, name: Option<&str>) -> Result<IndexNumber, ApiE
         })
 }
 
-fn summary(table: &str, index: Option<&str>, setting: Option<&ContributorInsights>) -> Value {
+fn summary(
+    table: &str,
+    index: Option<&str>,
+    setting: Option<&ContributorInsightsSetting>,
+) -> Value {
     let fields = [
         ("TableName", Some(table)),
         ("IndexName", index),
@@ -70,7 +74,7 @@ pub(super) async fn update(
             .filter(|it| it.index != index);
         let contributor_insights = others
             .cloned()
-            .chain(enables.then_some(ContributorInsights {
+            .chain(enables.then_some(ContributorInsightsSetting {
                 index,
                 only_throttled,
                 since,

@@ -14,15 +14,15 @@ use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::table_description;
 use crate::api::tables::request::{
-    AttributeDefinitionRequest, IndexDefinitionRequest, KeySchemaElementRequest, SseRequest,
-    StreamSpecificationRequest, TagRequest, ThroughputRequest, check_attributes, check_billing,
-    check_keys, read_attributes, read_keys, read_tags,
+    AttributeDefinitionRequest, IndexDefinitionRequest, KeySchemaElementRequest,
+    SseSpecificationParam, StreamSpecificationRequest, TagParam, ThroughputParams,
+    check_attributes, check_billing, check_keys, read_attributes, read_keys, read_tags,
 };
 use crate::api::tables::test_mode_wait::settled;
-use crate::api::tables::validation::{self, TableDraft, ThroughputOwner};
+use crate::api::tables::validation::{self, IndexValidationContext, ThroughputOwner};
 use crate::model::{
-    AttributeDefinition, Billing, FailedRestore, IdCounter, KeyElement, TableChangeConsumers,
-    TableClass, TableNumber, TableRecord, TableStatus,
+    AttributeDefinition, FailedRestore, KeySchemaEntry, TableBillingMode, TableChangeConsumers,
+    TableClass, TableNumber, TableNumberCounters, TableRecord, TableStatus,
 };
 
 /// The most elements in the key schema of a table or an LSI.
@@ -39,12 +39,12 @@ struct CreateTableRequest<'j> {
     local: Option<Vec<IndexDefinitionRequest<'j>>>,
     global: Option<Vec<IndexDefinitionRequest<'j>>>,
     billing: Option<&'j str>,
-    provisioned: Option<ThroughputRequest>,
-    on_demand: Option<ThroughputRequest>,
-    warm: Option<ThroughputRequest>,
+    provisioned: Option<ThroughputParams>,
+    on_demand: Option<ThroughputParams>,
+    warm: Option<ThroughputParams>,
     stream: Option<StreamSpecificationRequest<'j>>,
-    sse: Option<SseRequest<'j>>,
-    tags: Option<Vec<TagRequest<'j>>>,
+    sse: Option<SseSpecificationParam<'j>>,
+    tags: Option<Vec<TagParam<'j>>>,
     class: Option<&'j str>,
     deletion_protection: Option<bool>,
     policy: Option<&'j str>,
@@ -69,11 +69,11 @@ impl<'j> CreateTableRequest<'j> {
                 "GlobalSecondaryIndex",
             )?,
             billing: fields.string("BillingMode")?,
-            provisioned: ThroughputRequest::provisioned(fields)?,
-            on_demand: ThroughputRequest::on_demand(fields)?,
-            warm: ThroughputRequest::warm(fields)?,
+            provisioned: ThroughputParams::provisioned(fields)?,
+            on_demand: ThroughputParams::on_demand(fields)?,
+            warm: ThroughputParams::warm(fields)?,
             stream: StreamSpecificationRequest::read(fields)?,
-            sse: SseRequest::read(fields, "SSESpecification")?,
+            sse: SseSpecificationParam::read(fields, "SSESpecification")?,
             tags: read_tags(fields)?,
             class: fields.string("TableClass")?,
             deletion_protection: fields.boolean("DeletionProtectionEnabled")?,
@@ -96,7 +96,7 @@ impl<'j> CreateTableRequest<'j> {
         );
         check_table_name(&mut violations, self.table_name);
         check_billing(self.billing, &mut violations);
-        ThroughputRequest::check_provisioned(self.provisioned, None, &mut violations);
+        ThroughputParams::check_provisioned(self.provisioned, None, &mut violations);
         let keys = ParameterPath::of("KeySchema");
         check_keys(&keys, self.keys.as_ref(), KEYS_MAX, &mut violations);
         let lists = [
@@ -107,15 +107,15 @@ impl<'j> CreateTableRequest<'j> {
             IndexDefinitionRequest::check_list(name, list.as_ref(), keys_max, &mut violations);
         }
         StreamSpecificationRequest::check(self.stream.as_ref(), &mut violations);
-        SseRequest::check(self.sse.as_ref(), &mut violations);
+        SseSpecificationParam::check(self.sse.as_ref(), &mut violations);
         violations.finish()
     }
 
     /// Builds the requested table's record. Its number is assigned when it is written to the catalog.
     fn record(&self, context: &RequestContext<'_>) -> Result<TableRecord, ApiError> {
         let billing = match self.billing {
-            Some("PAY_PER_REQUEST") => Billing::PayPerRequest,
-            _ => Billing::Provisioned,
+            Some("PAY_PER_REQUEST") => TableBillingMode::PayPerRequest,
+            _ => TableBillingMode::Provisioned,
         };
         let now = UnixMillis::now();
         let throughput = validation::created(
@@ -127,7 +127,7 @@ impl<'j> CreateTableRequest<'j> {
         )?;
         let mut attributes =
             validation::attributes(self.attributes.as_deref().unwrap_or_default())?;
-        let keys: Vec<KeyElement> = self
+        let keys: Vec<KeySchemaEntry> = self
             .keys
             .iter()
             .flatten()
@@ -137,7 +137,7 @@ impl<'j> CreateTableRequest<'j> {
         if context.region.is_for_tests {
             self.drop_unused(&mut attributes);
         }
-        let unfinished = TableDraft {
+        let unfinished = IndexValidationContext {
             attributes: &attributes,
             keys: &keys,
             billing,
@@ -166,7 +166,7 @@ impl<'j> CreateTableRequest<'j> {
             global_indexes: indexes.global,
             last_index: indexes.last,
             billing,
-            on_demand_since: (billing == Billing::PayPerRequest).then_some(now),
+            on_demand_since: (billing == TableBillingMode::PayPerRequest).then_some(now),
             throughput,
             class: class.unwrap_or(TableClass::Standard),
             class_changed_at: None,
@@ -248,7 +248,7 @@ pub(super) async fn insert(
             format!("Table already exists: {name}"),
         )));
     }
-    let counter = catalog.read(IdCounter::ID).await?;
+    let counter = catalog.read(TableNumberCounters::ID).await?;
     let txn = record.insertion(name, counter.as_ref(), with);
     let txn = txn.discard::<FailedRestore>(name);
     catalog.commit(txn).await?;

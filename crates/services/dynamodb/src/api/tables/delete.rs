@@ -10,7 +10,7 @@ use crate::api::tables::describe::table_description;
 use crate::api::tables::describe_and_list::named_table;
 use crate::api::tables::replicas;
 use crate::api::tables::test_mode_wait::settled;
-use crate::model::{IndexStatus, InitialItemsSource, TableRecord, TableStatus};
+use crate::model::{IndexStatus, NewTableDataSource, TableRecord, TableStatus};
 
 /// `DeleteTable`: marks the table for deletion. The controller then removes its partitions.
 pub(super) async fn delete(
@@ -40,7 +40,7 @@ pub(super) async fn delete(
 /// Checks that the table may be deleted.
 fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
     // A table whose restore is failing may be deleted before the retries run out.
-    if let Some(InitialItemsSource::Restore {
+    if let Some(NewTableDataSource::Restore {
         trouble: Some(_), ..
     }) = table.filling
     {
@@ -62,7 +62,7 @@ fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
     if table.deletion_protection {
         return Err(protected());
     }
-    let busy = |index: &crate::model::GlobalIndex| index.status != IndexStatus::Active;
+    let busy = |index: &crate::model::GlobalSecondaryIndexSpec| index.status != IndexStatus::Active;
     if table.global_indexes.iter().any(busy) {
         return Err(ApiError::in_use(
             "Cannot delete table while indexes are being created, updated, or deleted.",

@@ -10,8 +10,9 @@ use crate::api::streams::{label, stream_arn, view_name};
 use crate::api::tables::replicas;
 use crate::api::tables::validation::{ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE};
 use crate::model::{
-    Billing, DAY_MS, GlobalIndex, IndexNumber, IndexStatus, InitialItemsSource, KeyElement,
-    KeyRole, LocalIndex, Projection, TableClass, TableRecord, TableStatus, Throughput,
+    DAY_MS, GlobalSecondaryIndexSpec, IndexNumber, IndexStatus, KeyRole, KeySchemaEntry,
+    LocalSecondaryIndexSpec, NewTableDataSource, Projection, TableBillingMode, TableClass,
+    TableRecord, TableStatus, ThroughputSettings,
 };
 
 /// Describes a table.
@@ -54,7 +55,7 @@ pub(super) fn table_description(
             json!({ "StreamEnabled": true, "StreamViewType": view_name(stream.view) }),
         );
     }
-    if let Some(InitialItemsSource::Restore {
+    if let Some(NewTableDataSource::Restore {
         from,
         to_point_in_time,
         ..
@@ -82,10 +83,10 @@ pub(super) fn table_description(
 }
 
 /// The effective warm throughput: the requested value, but at least what the billing mode provides.
-pub(super) fn warm_units(billing: Billing, throughput: &Throughput) -> (u64, u64) {
+pub(super) fn warm_units(billing: TableBillingMode, throughput: &ThroughputSettings) -> (u64, u64) {
     let (read, write) = match billing {
-        Billing::PayPerRequest => (ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE),
-        Billing::Provisioned => (throughput.read, throughput.write),
+        TableBillingMode::PayPerRequest => (ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE),
+        TableBillingMode::Provisioned => (throughput.read, throughput.write),
     };
     (
         throughput.warm_read.unwrap_or(0).max(read),
@@ -104,10 +105,10 @@ pub(super) fn status(status: TableStatus) -> &'static str {
 }
 
 /// AWS's word for how a table is billed.
-pub(super) fn billing_mode(billing: Billing) -> &'static str {
+pub(super) fn billing_mode(billing: TableBillingMode) -> &'static str {
     match billing {
-        Billing::Provisioned => "PROVISIONED",
-        Billing::PayPerRequest => "PAY_PER_REQUEST",
+        TableBillingMode::Provisioned => "PROVISIONED",
+        TableBillingMode::PayPerRequest => "PAY_PER_REQUEST",
     }
 }
 
@@ -120,7 +121,7 @@ pub(super) fn class_name(class: TableClass) -> &'static str {
 }
 
 /// How often throughput was lowered today (UTC).
-pub(super) fn decreases_today(throughput: &Throughput, now: UnixMillis) -> u32 {
+pub(super) fn decreases_today(throughput: &ThroughputSettings, now: UnixMillis) -> u32 {
     match throughput.decreased_at {
         Some(at) if at.0 / DAY_MS == now.0 / DAY_MS => throughput.decreases_today,
         _ => 0,
@@ -179,7 +180,7 @@ fn local(
     context: &RequestContext<'_>,
     arn: &str,
     table: &TableRecord,
-    index: &LocalIndex,
+    index: &LocalSecondaryIndexSpec,
 ) -> Value {
     let (items, bytes) = figures(context, table, index.number);
     json!({
@@ -196,7 +197,7 @@ fn global(
     context: &RequestContext<'_>,
     arn: &str,
     table: &TableRecord,
-    index: &GlobalIndex,
+    index: &GlobalSecondaryIndexSpec,
 ) -> Value {
     let (items, bytes) = figures(context, table, index.number);
     let status = match index.status {
@@ -242,8 +243,8 @@ fn attributes(table: &TableRecord) -> Value {
     table.attributes.iter().map(one).collect()
 }
 
-pub(crate) fn key_schema(keys: &[KeyElement]) -> Value {
-    let one = |key: &KeyElement| {
+pub(crate) fn key_schema(keys: &[KeySchemaEntry]) -> Value {
+    let one = |key: &KeySchemaEntry| {
         let role = match key.role {
             KeyRole::Hash => "HASH",
             KeyRole::Range => "RANGE",
@@ -263,7 +264,7 @@ fn projection(projection: &Projection) -> Value {
     }
 }
 
-fn provisioned(throughput: &Throughput) -> Value {
+fn provisioned(throughput: &ThroughputSettings) -> Value {
     let mut view = json!({
         "ReadCapacityUnits": throughput.read,
         "WriteCapacityUnits": throughput.write,
@@ -280,13 +281,13 @@ fn provisioned(throughput: &Throughput) -> Value {
     view
 }
 
-fn warm(billing: Billing, throughput: &Throughput) -> Value {
+fn warm(billing: TableBillingMode, throughput: &ThroughputSettings) -> Value {
     let (read, write) = warm_units(billing, throughput);
     json!({ "ReadUnitsPerSecond": read, "WriteUnitsPerSecond": write, "Status": "ACTIVE" })
 }
 
 /// The `OnDemandThroughput` field; -1 means no limit, as at AWS.
-fn on_demand(throughput: &Throughput) -> Option<Value> {
+fn on_demand(throughput: &ThroughputSettings) -> Option<Value> {
     let read = throughput.on_demand_read_max;
     let write = throughput.on_demand_write_max;
     if read.is_none() && write.is_none() {

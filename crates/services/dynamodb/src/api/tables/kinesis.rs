@@ -15,7 +15,7 @@ const PRECISION: &str = "ApproximateCreationDateTimePrecision";
 const PRECISIONS: [&str; 2] = ["MILLISECOND", "MICROSECOND"];
 
 /// A DynamoDB table's enabled Kinesis streaming destination.
-pub struct KinesisFeed {
+pub struct EnabledKinesisDestination {
     /// The resource part of the ARN of the internal stream that supplies the records.
     pub source: String,
     /// The ARN of the Kinesis data stream.
@@ -32,11 +32,11 @@ fn source(table: &str, stream: &TableStream) -> String {
 ///
 /// # Errors
 /// When a table's record cannot be read.
-pub fn kinesis_feeds(view: &View) -> Result<Vec<KinesisFeed>, CatalogError> {
+pub fn kinesis_feeds(view: &View) -> Result<Vec<EnabledKinesisDestination>, CatalogError> {
     let tables = view.table::<TableRecord>()?;
     let feeds = tables.iter().filter_map(|table| {
         let kinesis = table.record.taps.open_kinesis()?;
-        Some(KinesisFeed {
+        Some(EnabledKinesisDestination {
             source: source(&table.id, &kinesis.stream),
             destination: kinesis.arn.clone(),
             has_microseconds: kinesis.has_microseconds,

@@ -13,7 +13,7 @@ use crate::api::error::ApiError;
 use crate::api::tables::describe::status;
 use crate::api::tables::describe_and_list::named_table;
 use crate::api::tables::replicas;
-use crate::model::{TableRecord, TableStatus, TimeToLive, TtlStatus};
+use crate::model::{TableRecord, TableStatus, TtlSetting, TtlStatus};
 
 const NAME_LENGTH_MAX: usize = 255;
 
@@ -86,7 +86,7 @@ fn switched(
     attribute: &str,
     enabled: bool,
     at_once: bool,
-) -> Result<TimeToLive, ApiError> {
+) -> Result<TtlSetting, ApiError> {
     match table.status {
         TableStatus::Creating => {
             return Err(ApiError::in_use(format_args!(
@@ -116,13 +116,13 @@ fn switched(
         _ => {}
     }
     let pending =
-        |ttl: &TimeToLive| matches!(ttl.status, TtlStatus::Enabling | TtlStatus::Disabling);
+        |ttl: &TtlSetting| matches!(ttl.status, TtlStatus::Enabling | TtlStatus::Disabling);
     if table.ttl.as_ref().is_some_and(pending) {
         return Err(ApiError::validation(
             "Time to live has been modified multiple times within a fixed interval",
         ));
     }
-    Ok(TimeToLive {
+    Ok(TtlSetting {
         attribute: attribute.to_owned(),
         status: match (enabled, at_once) {
             (true, true) => TtlStatus::Enabled,

@@ -6,14 +6,14 @@ use quorate_dynamo_lang::ScalarType;
 
 use super::*;
 use crate::model::{
-    AttributeDefinition, Billing, KeyElement, KeyRole, Projection, TableClass, TableNumber,
-    TimeToLive,
+    AttributeDefinition, KeyRole, KeySchemaEntry, Projection, TableBillingMode, TableClass,
+    TableNumber, TtlSetting,
 };
 
 const NAME: &str = "orders";
 
-fn key(name: &str, role: KeyRole) -> KeyElement {
-    KeyElement {
+fn key(name: &str, role: KeyRole) -> KeySchemaEntry {
+    KeySchemaEntry {
         name: name.into(),
         role,
     }
@@ -33,11 +33,11 @@ fn table(status: TableStatus) -> TableRecord {
         local_indexes: Vec::new(),
         global_indexes: Vec::new(),
         last_index: IndexNumber(0),
-        billing: Billing::Provisioned,
+        billing: TableBillingMode::Provisioned,
         on_demand_since: None,
-        throughput: Throughput {
+        throughput: ThroughputSettings {
             read: 6000,
-            ..Throughput::default()
+            ..ThroughputSettings::default()
         },
         class: TableClass::Standard,
         class_changed_at: None,
@@ -55,8 +55,8 @@ fn table(status: TableStatus) -> TableRecord {
     }
 }
 
-fn index(number: u16, status: IndexStatus) -> GlobalIndex {
-    GlobalIndex {
+fn index(number: u16, status: IndexStatus) -> GlobalSecondaryIndexSpec {
+    GlobalSecondaryIndexSpec {
         number: IndexNumber(number),
         name: format!("index{number}"),
         keys: vec![key(&format!("k{number}"), KeyRole::Hash)],
@@ -64,7 +64,7 @@ fn index(number: u16, status: IndexStatus) -> GlobalIndex {
         status,
         backfilling: false,
         fill: Default::default(),
-        throughput: Throughput::default(),
+        throughput: ThroughputSettings::default(),
     }
 }
 
@@ -100,7 +100,7 @@ impl ControllerFixture {
         self.catalog.view().list().unwrap()
     }
 
-    fn decide(&self) -> TableDecision {
+    fn decide(&self) -> PlannedTableChanges {
         let partitions = self.partitions();
         let placement = ReplicaPlacer::new(&self.alive, partitions.iter().map(|p| &p.record));
         let table = self.table().unwrap();
@@ -113,7 +113,7 @@ impl ControllerFixture {
         if decision.is_empty() {
             return false;
         }
-        let counter = self.catalog.read(IdCounter::ID).await.unwrap();
+        let counter = self.catalog.read(TableNumberCounters::ID).await.unwrap();
         let txn = decision.txn(&self.table().unwrap(), counter.as_ref());
         self.catalog.commit(txn).await.unwrap();
         true
@@ -148,7 +148,7 @@ impl ControllerFixture {
         self.table().unwrap().record.status
     }
 
-    fn index(&self) -> GlobalIndex {
+    fn index(&self) -> GlobalSecondaryIndexSpec {
         self.table().unwrap().record.global_indexes[0].clone()
     }
 }
@@ -282,7 +282,7 @@ async fn ttl_is_switched_after_a_delay() {
     ] {
         for (changed_at, expected) in [(9_500, from), (8_000, to)] {
             let mut record = table(TableStatus::Active);
-            record.ttl = Some(TimeToLive {
+            record.ttl = Some(TtlSetting {
                 attribute: "expires".into(),
                 status: from,
                 changed_at: UnixMillis(changed_at),

@@ -2,20 +2,20 @@
 
 use quorate_control::StoredRecord;
 use quorate_engines::redis::RedisClient;
-use quorate_engines::sentinel::{BUSY_MAX_MS, DEAD_AFTER_MS, DOWN_AFTER_MS, WatchedMaster};
+use quorate_engines::sentinel::{BUSY_MAX_MS, DEAD_AFTER_MS, DOWN_AFTER_MS, SentinelPrimaryStatus};
 
 use super::supervisor::seen;
 use crate::agent::dead_or_busy::ServerDeathEvidence;
-use crate::agent::dependencies::AgentHost;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::failover::{ONLY_VOTES, may_start_election, quorum};
 use crate::model::{Cache, Shard, ShardNumber};
 
-impl AgentHost {
+impl SharedAgentContext {
     pub(super) async fn steer_election(
         &self,
         sentinel: &RedisClient,
-        master: &WatchedMaster,
+        master: &SentinelPrimaryStatus,
         cache: &StoredRecord<Cache>,
         shard: ShardNumber,
     ) -> Result<(), ReconcileError> {
@@ -49,7 +49,7 @@ impl AgentHost {
     /// Chooses a Sentinel's `down-after-milliseconds`: long for a primary that may only be busy, and short for one that is gone.
     async fn choose_down_after_ms(
         &self,
-        master: &WatchedMaster,
+        master: &SentinelPrimaryStatus,
         cache: &Cache,
         shard: &Shard,
     ) -> Result<u32, ReconcileError> {

@@ -6,15 +6,15 @@ use futures_util::future::join_all;
 use quorate_base::NodeId;
 
 use quorate_control::StoredRecord;
-use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, RedisTls};
-use quorate_engines::sentinel::{WatchedMaster, sentinel_id};
+use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, RedisTlsMode};
+use quorate_engines::sentinel::{SentinelPrimaryStatus, sentinel_id};
 
-use crate::agent::dependencies::AgentHost;
+use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::sentinel::process::PASSWORDS;
-use crate::model::{Cache, NodeSentinels, SentinelPasswords};
+use crate::model::{Cache, NodeSentinelAddresses, RegionSentinelPasswords};
 
-impl AgentHost {
+impl SharedAgentContext {
     /// Whether some Sentinel would replace the primary at this address if it fell silent: it must monitor that primary, and know
     /// a replica and another Sentinel. A Sentinel that does not answer counts as unable.
     pub(crate) async fn could_elect(
@@ -40,7 +40,7 @@ impl AgentHost {
         picks: impl Fn(NodeId) -> bool,
     ) -> Result<Vec<RedisClient>, ReconcileError> {
         let view = self.catalog.view();
-        let Some(passwords) = view.read::<SentinelPasswords>(PASSWORDS)? else {
+        let Some(passwords) = view.read::<RegionSentinelPasswords>(PASSWORDS)? else {
             return Ok(Vec::new());
         };
         let encrypted = cache.settings.transit_encryption;
@@ -49,7 +49,7 @@ impl AgentHost {
             false => None,
         };
         let password = &passwords.record.inner;
-        view.list::<NodeSentinels>()?
+        view.list::<NodeSentinelAddresses>()?
             .iter()
             .filter(|sentinel| sentinel.id.parse().is_ok_and(&picks))
             .filter_map(|sentinel| sentinel.record.place(encrypted))
@@ -67,15 +67,15 @@ impl AgentHost {
     /// The ids and addresses of the other nodes' Sentinels.
     pub(super) fn other_sentinels(
         &self,
-        tls: RedisTls,
+        tls: RedisTlsMode,
     ) -> Result<Vec<(String, SocketAddr)>, ReconcileError> {
-        let sentinels = self.catalog.view().list::<NodeSentinels>()?;
+        let sentinels = self.catalog.view().list::<NodeSentinelAddresses>()?;
         let beside = sentinels
             .iter()
             .filter(|sentinel| sentinel.id != self.config.node.as_str());
         Ok(beside
             .filter_map(|sentinel| {
-                let at = sentinel.record.place(tls == RedisTls::Only)?;
+                let at = sentinel.record.place(tls == RedisTlsMode::Only)?;
                 Some((sentinel_id(&sentinel.id, tls), at))
             })
             .collect())
@@ -86,7 +86,7 @@ impl AgentHost {
 /// clients would see those messages.
 pub(super) async fn introduce(
     own: &RedisClient,
-    master: &WatchedMaster,
+    master: &SentinelPrimaryStatus,
     others: &[(String, SocketAddr)],
 ) -> Result<(), ReconcileError> {
     for (id, at) in others {

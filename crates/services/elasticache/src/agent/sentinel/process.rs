@@ -7,13 +7,13 @@ use rand::RngExt;
 
 use quorate_control::{CatalogError, Txn};
 use quorate_engines::EngineError;
-use quorate_engines::redis::{RedisPaths, RedisTls};
+use quorate_engines::redis::{RedisPaths, RedisTlsMode};
 use quorate_engines::sentinel::{RunningSentinel, SentinelConfig, SentinelServer};
 
 use crate::agent::marker_file::MemberMarkerFile;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::sentinel::supervisor::SentinelSupervisor;
-use crate::model::{NodeSentinels, SentinelPasswords};
+use crate::model::{NodeSentinelAddresses, RegionSentinelPasswords};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// The catalog id of the record with the passwords that all Sentinels share.
@@ -31,12 +31,12 @@ impl SentinelSupervisor {
         })?;
         let passwords = self.passwords().await?;
         let root = host.config.folder.join(match self.tls {
-            RedisTls::Off => "sentinel",
-            RedisTls::Only => "sentinel-tls",
+            RedisTlsMode::Off => "sentinel",
+            RedisTlsMode::Only => "sentinel-tls",
         });
         let paths = RedisPaths::new(&root, &host.account)?;
         paths.prepare(&host.account)?;
-        if self.tls == RedisTls::Only {
+        if self.tls == RedisTlsMode::Only {
             paths.write_tls(&host.account, &host.certificates()?)?;
         }
         let port = match MemberMarkerFile::read(&root)? {
@@ -76,9 +76,9 @@ impl SentinelSupervisor {
         let catalog = &self.host.catalog;
         let id = self.host.config.node.as_str();
         loop {
-            let read = catalog.read::<NodeSentinels>(id).await?;
+            let read = catalog.read::<NodeSentinelAddresses>(id).await?;
             let mut record = read.as_ref().map_or_else(
-                || NodeSentinels {
+                || NodeSentinelAddresses {
                     plain: None,
                     tls: None,
                     client_password: client_password.clone(),
@@ -86,8 +86,8 @@ impl SentinelSupervisor {
                 |read| read.record.clone(),
             );
             match self.tls {
-                RedisTls::Off => record.plain = Some(listen),
-                RedisTls::Only => record.tls = Some(listen),
+                RedisTlsMode::Off => record.plain = Some(listen),
+                RedisTlsMode::Only => record.tls = Some(listen),
             }
             let txn = match &read {
                 Some(read) => Txn::new().replace(read, &record),
@@ -102,20 +102,20 @@ impl SentinelSupervisor {
     }
 
     /// The passwords that all Sentinels share; the first caller generates them.
-    async fn passwords(&self) -> Result<SentinelPasswords, CatalogError> {
+    async fn passwords(&self) -> Result<RegionSentinelPasswords, CatalogError> {
         let catalog = &self.host.catalog;
-        if let Some(known) = catalog.read::<SentinelPasswords>(PASSWORDS).await? {
+        if let Some(known) = catalog.read::<RegionSentinelPasswords>(PASSWORDS).await? {
             return Ok(known.record);
         }
         let random = || hex::encode(rand::rng().random::<[u8; 24]>());
-        let made = SentinelPasswords {
+        let made = RegionSentinelPasswords {
             inner: random(),
             client: random(),
         };
         match catalog.commit(Txn::new().insert(PASSWORDS, &made)).await {
             Ok(_) => Ok(made),
             Err(CatalogError::Conflict { key }) => catalog
-                .read::<SentinelPasswords>(PASSWORDS)
+                .read::<RegionSentinelPasswords>(PASSWORDS)
                 .await?
                 .map(|known| known.record)
                 .ok_or(CatalogError::Conflict { key }),

@@ -10,17 +10,17 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use quorate_control::{CatalogError, StoredRecord, next_tick};
-use quorate_engines::redis::RedisTls;
+use quorate_engines::redis::RedisTlsMode;
 use quorate_engines::sentinel::{
-    RunningSentinel, SentinelEvents, SentinelMonitorSettings, WatchedMaster,
+    RunningSentinel, SentinelEventSubscription, SentinelMonitorSettings, SentinelPrimaryStatus,
 };
 
-use crate::agent::dependencies::AgentHost;
-use crate::agent::election::ElectedPrimary;
+use crate::agent::dependencies::SharedAgentContext;
+use crate::agent::election_recording::ElectedPrimary;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::sentinel::peers::introduce;
 use crate::decide::failover::{needs_primary_address, primary_to_watch, quorum};
-use crate::model::{Cache, DesiredState, SentinelCacheView, Shard, ShardNumber};
+use crate::model::{Cache, DesiredCacheState, SentinelCacheView, Shard, ShardNumber};
 
 /// The longest interval between polls of the Sentinel. It pushes election events itself.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -31,14 +31,14 @@ const RETRY: Duration = Duration::from_millis(500);
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs this node's Sentinels while there is something to watch, until `stop`.
-pub(crate) async fn run_sentinels(host: Arc<AgentHost>, stop: CancellationToken) {
+pub(crate) async fn run_sentinels(host: Arc<SharedAgentContext>, stop: CancellationToken) {
     tokio::join!(
-        run_sentinel(host.clone(), RedisTls::Off, stop.clone()),
-        run_sentinel(host, RedisTls::Only, stop),
+        run_sentinel(host.clone(), RedisTlsMode::Off, stop.clone()),
+        run_sentinel(host, RedisTlsMode::Only, stop),
     );
 }
 
-async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationToken) {
+async fn run_sentinel(host: Arc<SharedAgentContext>, tls: RedisTlsMode, stop: CancellationToken) {
     let mut wakeup = host.catalog.view().watch(&[String::from("elasticache/")]);
     let polling = host.lease.polling().clone();
     let mut supervisor = SentinelSupervisor {
@@ -89,29 +89,29 @@ struct PrimaryToMonitor {
 
 /// The supervisor of one Sentinel process.
 pub(super) struct SentinelSupervisor {
-    pub(super) host: Arc<AgentHost>,
-    pub(super) tls: RedisTls,
+    pub(super) host: Arc<SharedAgentContext>,
+    pub(super) tls: RedisTlsMode,
     running: Option<RunningSentinel>,
-    events: Option<SentinelEvents>,
+    events: Option<SentinelEventSubscription>,
     news_at: Instant,
     /// The caches that the Sentinel was told to watch, by name.
-    watching: BTreeMap<String, MonitoredCache>,
+    watching: BTreeMap<String, SentinelMonitorConfig>,
     /// The other Sentinels, as last announced to this one.
     others: Vec<(String, SocketAddr)>,
 }
 
 /// The monitoring configuration that the Sentinel was given for one cache.
-struct MonitoredCache {
+struct SentinelMonitorConfig {
     resource_id: String,
     /// The configuration epoch of the last primary that the agent told the Sentinel to monitor.
     elected: u64,
 }
 
-impl MonitoredCache {
+impl SentinelMonitorConfig {
     /// Whether this Sentinel has finished an election whose epoch the catalog has already reached, so that its monitoring must be
     /// reset. Until the reset, it keeps trying to publish the result on the server. The reset also lets the catalog win if it names
     /// another primary at the same epoch.
-    fn is_overtaken(&self, master: &WatchedMaster, wanted: &PrimaryToMonitor) -> bool {
+    fn is_overtaken(&self, master: &SentinelPrimaryStatus, wanted: &PrimaryToMonitor) -> bool {
         let epoch = master.config_epoch;
         !master.failing_over && epoch > self.elected && epoch <= wanted.elected
     }
@@ -170,7 +170,7 @@ impl SentinelSupervisor {
         {
             self.news_at = Instant::now();
         }
-        let is_stale = |master: &&WatchedMaster| {
+        let is_stale = |master: &&SentinelPrimaryStatus| {
             let both = self
                 .watching
                 .get(&master.name)
@@ -181,7 +181,7 @@ impl SentinelSupervisor {
                     || needs_primary_address(seen(master), master.address, wanted.primary)
             })
         };
-        let stale: Vec<&WatchedMaster> = masters.iter().filter(is_stale).collect();
+        let stale: Vec<&SentinelPrimaryStatus> = masters.iter().filter(is_stale).collect();
         for master in stale {
             sentinel.client().unwatch(&master.name).await?;
             self.watching.remove(&master.name);
@@ -203,8 +203,11 @@ impl SentinelSupervisor {
                 if master.config_epoch < wanted.elected {
                     // Announce the catalog's newer primary as if another Sentinel had elected it. This Sentinel then switches to
                     // it, and notifies its clients.
-                    let news =
-                        WatchedMaster::at_epoch(&master.name, wanted.primary, wanted.elected);
+                    let news = SentinelPrimaryStatus::at_epoch(
+                        &master.name,
+                        wanted.primary,
+                        wanted.elected,
+                    );
                     introduce(own, &news, &self.others).await?;
                     reported.elected = wanted.elected;
                 }
@@ -267,12 +270,12 @@ impl SentinelSupervisor {
             };
             sentinel.client().watch(&watching).await?;
             // Give the Sentinel the configuration epoch, or it would believe any other Sentinel, even about a replaced primary.
-            let known = WatchedMaster::at_epoch(name, wanted.primary, elected);
+            let known = SentinelPrimaryStatus::at_epoch(name, wanted.primary, elected);
             introduce(sentinel.client(), &known, &self.others).await?;
             let resource_id = wanted.cache.record.resource_id.clone();
             self.watching.insert(
                 name.clone(),
-                MonitoredCache {
+                SentinelMonitorConfig {
                     resource_id,
                     elected,
                 },
@@ -311,7 +314,7 @@ impl SentinelSupervisor {
     /// Whether this Sentinel is the one responsible for the cache. Each host has one for caches with TLS, and one for those
     /// without.
     fn is_in_charge(&self, cache: &Cache) -> bool {
-        cache.settings.transit_encryption == (self.tls == RedisTls::Only)
+        cache.settings.transit_encryption == (self.tls == RedisTlsMode::Only)
     }
 
     /// The primaries that this Sentinel should monitor, by cache name.
@@ -319,7 +322,7 @@ impl SentinelSupervisor {
         let mut wanted = BTreeMap::new();
         for cache in self.host.catalog.view().table::<Cache>()?.iter() {
             let record = &cache.record;
-            let served = record.desired == DesiredState::Running && self.is_in_charge(record);
+            let served = record.desired == DesiredCacheState::Running && self.is_in_charge(record);
             let Some((number, shard)) = record.topology.shards.iter().next().filter(|_| served)
             else {
                 continue;
@@ -338,7 +341,7 @@ impl SentinelSupervisor {
     }
 }
 
-pub(super) fn seen(master: &WatchedMaster) -> SentinelCacheView {
+pub(super) fn seen(master: &SentinelPrimaryStatus) -> SentinelCacheView {
     SentinelCacheView {
         others: master.other_sentinels,
         replicas: master.replicas,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_base::{Epoch, Revision, UnixMillis, ZoneName};
 use quorate_control::{
-    CatalogError, Endpoint, EndpointAddress, PortTable, StoredRecord, Txn, key_of, retry,
+    CatalogError, Endpoint, EndpointAddress, EndpointAddressTable, StoredRecord, Txn, key_of, retry,
 };
 use rand::RngExt;
 
@@ -16,8 +16,8 @@ use crate::api::{
 };
 use crate::decide::endpoints::{ObservedMemberStates, decide_endpoints};
 use crate::model::{
-    Cache, CacheKind, CacheOperation, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
-    DesiredState, MemberNumber, PendingChanges, Shard, ShardMember, ShardNumber, SlotRange,
+    Cache, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth, DesiredCacheState,
+    MemberNumber, PendingChanges, QueuedCacheOperation, Shard, ShardMember, ShardNumber, SlotRange,
     Snapshot, SnapshotStatus, Tag,
 };
 
@@ -146,7 +146,7 @@ impl NewCachePlan {
             .skip(self.settings.shards.into())
             .copied()
             .collect();
-        let removal = (!extra.is_empty()).then_some(CacheOperation::RemoveShards(extra));
+        let removal = (!extra.is_empty()).then_some(QueuedCacheOperation::RemoveShards(extra));
         Ok(Cache {
             kind: self.kind,
             resource_id: resource_id(),
@@ -154,7 +154,7 @@ impl NewCachePlan {
             settings: self.settings,
             pending: PendingChanges::default(),
             orders: removal.into_iter().collect(),
-            desired: DesiredState::Running,
+            desired: DesiredCacheState::Running,
             status: CacheStatus::Creating,
             status_detail: None,
             topology: CacheTopology { shards },
@@ -216,7 +216,7 @@ pub(crate) async fn write_new_with_events(
         for notice in substitution_notice(&cache.settings).iter().chain(notices) {
             txn = crate::events::add_event(txn, UnixMillis::now(), id, &cache, notice);
         }
-        let ports = PortTable::read(context.catalog()).await?;
+        let ports = EndpointAddressTable::read(context.catalog()).await?;
         for (endpoint_id, endpoint) in &endpoints {
             txn = txn.insert(endpoint_id, endpoint);
             // Another gateway may have claimed the address concurrently; the request is then retried.

@@ -4,7 +4,7 @@ use quorate_wire::query::QueryParams;
 use quorate_wire::xml::XmlElement;
 
 use crate::api::{Result, refused, validation};
-use crate::model::{CacheEngine, CacheSettings, LogDelivery, LogDestination};
+use crate::model::{CacheEngine, CacheSettings, LogDeliveryConfig, LogDestination};
 
 const LOG_TYPES: [&str; 2] = ["slow-log", "engine-log"];
 const FORMATS: [&str; 2] = ["json", "text"];
@@ -21,7 +21,7 @@ pub(super) fn change(params: &QueryParams<'_>, settings: &mut CacheSettings) -> 
         settings.log_delivery.retain(|log| log.log_type != log_type);
         if requested.boolean("Enabled")? != Some(false) {
             let destination = destination(requested)?;
-            settings.log_delivery.push(LogDelivery {
+            settings.log_delivery.push(LogDeliveryConfig {
                 destination,
                 format: one_of(requested, "LogFormat", &FORMATS)?,
                 log_type,
@@ -53,7 +53,7 @@ fn one_of(requested: &QueryParams<'_>, name: &str, known: &[&str]) -> Result<Str
 }
 
 /// A cache's `LogDeliveryConfigurations` XML element.
-pub(crate) fn to_element(logs: &[LogDelivery]) -> XmlElement {
+pub(crate) fn to_element(logs: &[LogDeliveryConfig]) -> XmlElement {
     XmlElement::list("LogDeliveryConfigurations", logs, |log| {
         let (kind, details) = match &log.destination {
             LogDestination::CloudWatchLogs(group) => (

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_control::{Txn, retry};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryError;
 
 use crate::api::cache::{CacheClusterRef, CacheInventory};
@@ -13,12 +13,13 @@ use crate::api::{
     ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, refused,
 };
 use crate::model::{
-    Cache, CacheKind, CacheOperation, CacheStatus, MemberNumber, MemberState, ShardNumber,
+    Cache, CacheKind, CacheStatus, MemberLifecycleState, MemberNumber, QueuedCacheOperation,
+    ShardNumber,
 };
 
 /// `DescribeCacheClusters`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let with_nodes = context.params.flag("ShowCacheNodeInfo")?;
     let alone = context
         .params
@@ -68,7 +69,9 @@ pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
             // Switch over before rebooting a primary. Otherwise Sentinels may fail over from it just as it comes back and accepts
             // writes.
             cache.orders.extend(hand_over(&cache, shard, &members));
-            cache.orders.push(CacheOperation::Reboot(shard, members));
+            cache
+                .orders
+                .push(QueuedCacheOperation::Reboot(shard, members));
         }
         cache.status = CacheStatus::Rebooting;
         write(context, Txn::new(), name, cluster, cache).await
@@ -81,16 +84,16 @@ fn hand_over(
     cache: &Cache,
     number: ShardNumber,
     restarting: &[MemberNumber],
-) -> Option<CacheOperation> {
+) -> Option<QueuedCacheOperation> {
     let shard = cache.topology.shards.get(&number)?;
     let primary = shard.primary.filter(|p| restarting.contains(p));
     let can = cache.settings.automatic_failover && primary.is_some();
     let mut replicas = shard.replicas();
     let next = replicas.find(|(number, member)| {
-        member.state == MemberState::Running && !restarting.contains(number)
+        member.state == MemberLifecycleState::Running && !restarting.contains(number)
     });
     let (next, _) = next.filter(|_| can)?;
-    Some(CacheOperation::MakePrimary(number, next))
+    Some(QueuedCacheOperation::MakePrimary(number, next))
 }
 
 /// `DeleteCacheCluster`.

@@ -14,7 +14,8 @@ use crate::api::cache_cluster::xml;
 use crate::api::{Reply, RequestContext, Result, refused, validation};
 use crate::decide::endpoints::member_endpoint_id;
 use crate::model::{
-    Cache, CacheKind, CacheOperation, MemberNumber, PendingNodeChange, ShardMember, ShardNumber,
+    Cache, CacheKind, MemberNumber, PendingNodeChange, QueuedCacheOperation, ShardMember,
+    ShardNumber,
 };
 
 /// The number of the only shard in a Memcached cluster's record.
@@ -103,7 +104,9 @@ fn change_nodes(
     cache.settings.replicas = u16::try_from(wanted - 1).unwrap_or(0);
     cache.status = crate::model::CacheStatus::Modifying;
     if !going.is_empty() {
-        cache.orders.push(CacheOperation::Remove(SHARD, going));
+        cache
+            .orders
+            .push(QueuedCacheOperation::Remove(SHARD, going));
     }
     let shard = cache.topology.shards.entry(SHARD).or_default();
     shard.members.extend(add);

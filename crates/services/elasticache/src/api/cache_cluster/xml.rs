@@ -2,7 +2,7 @@
 
 use quorate_base::ZoneName;
 use quorate_control::configuration_alias;
-use quorate_wire::parameters::ParameterRecord;
+use quorate_wire::request_parameters::ParameterBackedRecord;
 use quorate_wire::xml::XmlElement;
 
 use crate::api::RequestContext;
@@ -12,8 +12,8 @@ use crate::api::replication_group::endpoint;
 use crate::api::request_params::table_of;
 use crate::decide::endpoints::{endpoint_id_of, main_endpoint_id};
 use crate::model::{
-    Cache, CacheEngine, CacheKind, CacheOperation, CacheSettings, CacheStatus, ClientAuth,
-    MemberNumber, MemberState, ShardMember, ShardNumber,
+    Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, ClientAuth, MemberLifecycleState,
+    MemberNumber, QueuedCacheOperation, ShardMember, ShardNumber,
 };
 
 /// A cluster as the API shows it.
@@ -149,20 +149,20 @@ fn status_of(cluster: CacheClusterRef<'_>) -> &'static str {
     }
     let member = cache.topology.shards.get(&shard);
     let member = member.and_then(|shard| shard.members.get(&number));
-    let ordered = |fits: &dyn Fn(&CacheOperation) -> bool| cache.orders.iter().any(fits);
+    let ordered = |fits: &dyn Fn(&QueuedCacheOperation) -> bool| cache.orders.iter().any(fits);
     let going = ordered(
-        &|order| matches!(order, CacheOperation::Remove(of, members) if *of == shard && members.contains(&number)),
+        &|order| matches!(order, QueuedCacheOperation::Remove(of, members) if *of == shard && members.contains(&number)),
     );
     let rebooting = ordered(
-        &|order| matches!(order, CacheOperation::Reboot(of, members) if *of == shard && members.contains(&number)),
+        &|order| matches!(order, QueuedCacheOperation::Reboot(of, members) if *of == shard && members.contains(&number)),
     );
     match member.map(|member| member.state) {
         _ if going => "deleting",
-        Some(MemberState::Leaving) | None => "deleting",
-        Some(MemberState::Placed) => "creating",
+        Some(MemberLifecycleState::Leaving) | None => "deleting",
+        Some(MemberLifecycleState::Placed) => "creating",
         _ if rebooting => "rebooting cluster nodes",
         _ if cache.status == CacheStatus::Rebooting => "available",
-        Some(MemberState::Running | MemberState::Failed) => whole,
+        Some(MemberLifecycleState::Running | MemberLifecycleState::Failed) => whole,
     }
 }
 
@@ -258,9 +258,9 @@ fn node(
     endpoint_id: Option<&String>,
 ) -> XmlElement {
     let status = match member.state {
-        MemberState::Placed => "creating",
-        MemberState::Leaving => "deleting",
-        MemberState::Running | MemberState::Failed => status,
+        MemberLifecycleState::Placed => "creating",
+        MemberLifecycleState::Leaving => "deleting",
+        MemberLifecycleState::Running | MemberLifecycleState::Failed => status,
     };
     let mut element = XmlElement::new("CacheNode")
         .field("CacheNodeId", node_id(cache, number))

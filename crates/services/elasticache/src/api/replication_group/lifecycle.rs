@@ -1,16 +1,16 @@
 //! `DescribeReplicationGroups`, `TestFailover`, `DeleteReplicationGroup`.
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 
 use crate::api::cache::CacheInventory;
 use crate::api::replication_group::xml;
 use crate::api::{ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, snapshot};
-use crate::model::{Cache, CacheOperation, CacheStatus, DesiredState, ShardNumber};
+use crate::model::{Cache, CacheStatus, DesiredCacheState, QueuedCacheOperation, ShardNumber};
 
 /// `DescribeReplicationGroups`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let caches = CacheInventory::read(context).await?;
     let groups: Vec<&StoredRecord<Cache>> = match context.params.text("ReplicationGroupId") {
         Some(name) => vec![caches.group(name)?],
@@ -32,7 +32,7 @@ pub(crate) async fn test_failover(context: &RequestContext<'_>) -> Reply {
                 cache.id
             )));
         }
-        group.orders.push(CacheOperation::TestFailover(shard)); Ok(Txn::new())})
+        group.orders.push(QueuedCacheOperation::TestFailover(shard)); Ok(Txn::new())})
     .await
 }
 
@@ -80,7 +80,7 @@ pub(crate) async fn deleted(
         }
     };
     let mut cache = stored.record.clone();
-    cache.desired = DesiredState::Deleted { final_snapshot };
+    cache.desired = DesiredCacheState::Deleted { final_snapshot };
     cache.status = CacheStatus::Deleting;
     Ok((txn, cache))
 }
@@ -156,7 +156,7 @@ pub(crate) async fn commit(
     stored: &StoredRecord<Cache>,
     cache: Cache,
 ) -> Result<StoredRecord<Cache>> {
-    if cache.desired == DesiredState::Running {
+    if cache.desired == DesiredCacheState::Running {
         context.require_key(&cache.settings)?;
     }
     let revision = context.commit(txn.replace(stored, &cache)).await?;

@@ -7,7 +7,7 @@ use crate::api::engines::AvailableEngines;
 use crate::api::replication_group::create::check_failover;
 use crate::api::replication_group::{auth, lifecycle, tls_and_durability, xml};
 use crate::api::{Reply, RequestContext, Result, invalid, refused, user};
-use crate::model::{Cache, CacheOperation};
+use crate::model::{Cache, QueuedCacheOperation};
 
 /// `ModifyReplicationGroup`.
 pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
@@ -90,7 +90,7 @@ fn make_primary(
     };
     let primary = cache.topology.shards.get(&shard).and_then(|s| s.primary);
     if primary != Some(member) {
-        cache.order(CacheOperation::MakePrimary(shard, member));
+        cache.order(QueuedCacheOperation::MakePrimary(shard, member));
     }
     Ok(())
 }

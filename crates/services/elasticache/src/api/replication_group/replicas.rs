@@ -17,7 +17,8 @@ use crate::api::{
 };
 use crate::decide::endpoints::member_endpoint_id;
 use crate::model::{
-    Cache, CacheOperation, CacheStatus, MemberNumber, MemberState, ShardMember, ShardNumber,
+    Cache, CacheStatus, MemberLifecycleState, MemberNumber, QueuedCacheOperation, ShardMember,
+    ShardNumber,
 };
 
 /// Each shard's requested replica count, and the zones for added replicas.
@@ -60,7 +61,7 @@ pub(crate) async fn decrease_replicas(context: &RequestContext<'_>) -> Reply {
         for (shard, members) in going {
             let left = replicas_of(cache, shard) - u16::try_from(members.len()).unwrap_or(0);
             cache.settings.replicas = left;
-            cache.order(CacheOperation::Remove(shard, members));
+            cache.order(QueuedCacheOperation::Remove(shard, members));
         }
         check_failover(&cache.settings)?;
         Ok(Txn::new())
@@ -153,7 +154,7 @@ pub(crate) fn remove_replica(
     cache.settings.replicas = has - 1;
     cache
         .orders
-        .push(CacheOperation::Remove(shard, vec![member]));
+        .push(QueuedCacheOperation::Remove(shard, vec![member]));
     cache.status = CacheStatus::Modifying;
     Ok(cache)
 }
@@ -182,13 +183,13 @@ pub(super) fn add_member(
 /// A shard's replicas that are not being removed.
 fn staying(cache: &Cache, number: ShardNumber) -> Vec<MemberNumber> {
     let is_ordered = |member: &MemberNumber| {
-        let removes = |it: &CacheOperation| matches!(it, CacheOperation::Remove(of, going) if *of == number && going.contains(member));
+        let removes = |it: &QueuedCacheOperation| matches!(it, QueuedCacheOperation::Remove(of, going) if *of == number && going.contains(member));
         cache.orders.iter().any(removes)
     };
     let shard = cache.topology.shards.get(&number);
     let replicas = shard.into_iter().flat_map(|shard| shard.replicas());
-    let replicas =
-        replicas.filter(|(it, member)| member.state != MemberState::Leaving && !is_ordered(it));
+    let replicas = replicas
+        .filter(|(it, member)| member.state != MemberLifecycleState::Leaving && !is_ordered(it));
     replicas.map(|(it, _)| it).collect()
 }
 

@@ -8,7 +8,7 @@ use crate::api::replication_group::lifecycle::{change, shard_number};
 use crate::api::replication_group::replicas::add_member;
 use crate::api::replication_group::tls_and_durability;
 use crate::api::{ElastiCacheError, Reply, RequestContext, Result, invalid, refused, validation};
-use crate::model::{Cache, CacheOperation, MemberNumber, ShardNumber};
+use crate::model::{Cache, MemberNumber, QueuedCacheOperation, ShardNumber};
 
 /// `ModifyReplicationGroupShardConfiguration`.
 pub(crate) async fn reshard(context: &RequestContext<'_>) -> Reply {
@@ -112,6 +112,6 @@ fn remove_shards(context: &RequestContext<'_>, cache: &mut Cache, count: usize) 
             going.len()
         ));
     }
-    cache.orders.push(CacheOperation::RemoveShards(going));
+    cache.orders.push(QueuedCacheOperation::RemoveShards(going));
     Ok(())
 }

@@ -3,7 +3,7 @@
 use crate::api::engines::AvailableEngines;
 use crate::api::{RequestContext, Result, invalid, refused};
 use crate::model::{
-    Cache, CacheEngine, CacheOperation, CacheSettings, ClientAuth, Durability, Shard,
+    Cache, CacheEngine, CacheSettings, ClientAuth, Durability, QueuedCacheOperation, Shard,
     TransitEncryption,
 };
 use crate::offerings::version_key;
@@ -90,7 +90,7 @@ pub(super) fn effective(cache: &Cache) -> Durability {
     let restarts = cache
         .orders
         .iter()
-        .any(|order| matches!(order, CacheOperation::Reboot(..)));
+        .any(|order| matches!(order, QueuedCacheOperation::Reboot(..)));
     let holds = !restarts && shards.all(Shard::is_protected);
     cache
         .settings

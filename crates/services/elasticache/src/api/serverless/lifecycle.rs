@@ -2,7 +2,7 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 
 use crate::api::cache::{CacheInventory, change_version, requested_engine};
 use crate::api::engines::AvailableEngines;
@@ -12,11 +12,13 @@ use crate::api::{
     ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, snapshot, user,
 };
 use crate::events::add_event;
-use crate::model::{Cache, CacheOperation, CacheStatus, DesiredState, Snapshot, SnapshotSource};
+use crate::model::{
+    Cache, CacheStatus, DesiredCacheState, QueuedCacheOperation, Snapshot, SnapshotTrigger,
+};
 
 /// `DescribeServerlessCaches`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read_token(&context.params)?;
+    let page = MarkerPageRequest::read_token(&context.params)?;
     let caches = CacheInventory::read(context).await?;
     let found = match context.params.text("ServerlessCacheName") {
         Some(name) => vec![caches.serverless(name)?],
@@ -86,9 +88,9 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
         }
         // Only a pending manual snapshot blocks the deletion: an automated one would be deleted with its cache anyway.
         for order in &stored.record.orders {
-            if let CacheOperation::Snapshot { name, .. } = order
+            if let QueuedCacheOperation::Snapshot { name, .. } = order
                 && let Some(taken) = context.read::<Snapshot>(name).await?
-                && taken.record.source == SnapshotSource::Manual
+                && taken.record.source == SnapshotTrigger::Manual
             {
                 return Err(invalid_state(
                     &stored,
@@ -106,7 +108,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
             final_snapshot = Some(id);
         }
         let cache = Cache {
-            desired: DesiredState::Deleted { final_snapshot },
+            desired: DesiredCacheState::Deleted { final_snapshot },
             status: CacheStatus::Deleting,
             ..stored.record.clone()
         };

@@ -8,7 +8,7 @@ use crate::api::engines::AvailableEngines;
 use crate::api::replication_group::check_groups;
 use crate::api::request_params::SERVERLESS;
 use crate::api::{RequestContext, Result, invalid, refused, validation};
-use crate::model::{CacheEngine, CacheSettings, ClientAuth, GB_BYTES, UsageLimit};
+use crate::model::{CacheEngine, CacheSettings, ClientAuth, GB_BYTES, ServerlessUsageLimit};
 use crate::offerings::version_key;
 
 const STORAGE_GB: RangeInclusive<u32> = 1..=5_000;
@@ -90,7 +90,7 @@ fn usage_limit(
     params: &QueryParams<'_>,
     name: &str,
     bounds: &RangeInclusive<u32>,
-) -> Result<Option<UsageLimit>> {
+) -> Result<Option<ServerlessUsageLimit>> {
     let read = |bound: &str| {
         let Some(value) = params.integer(&format!("CacheUsageLimits.{name}.{bound}"))? else {
             return Ok(None);
@@ -104,7 +104,7 @@ fn usage_limit(
             )),
         }
     };
-    let limit = UsageLimit {
+    let limit = ServerlessUsageLimit {
         minimum: read("Minimum")?,
         maximum: read("Maximum")?,
     };
@@ -116,7 +116,7 @@ fn usage_limit(
             "The minimum of {name} must not be greater than its maximum."
         ));
     }
-    Ok(Some(limit).filter(|limit| *limit != UsageLimit::default()))
+    Ok(Some(limit).filter(|limit| *limit != ServerlessUsageLimit::default()))
 }
 
 /// The one-hour snapshot window that begins at `DailySnapshotTime`.

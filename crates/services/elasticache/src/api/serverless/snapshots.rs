@@ -2,14 +2,14 @@
 
 use quorate_archive::is_bucket_name;
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::tags::read_tags;
 
 use crate::api::replication_group::commit;
 use crate::api::request_params::SERVERLESS_SNAPSHOTS;
 use crate::api::serverless::{lifecycle, xml};
 use crate::api::{ErrorResourceKind, Reply, RequestContext, invalid, snapshot, tags, validation};
-use crate::model::{CacheEngine, CacheOperation, CacheStatus, Snapshot};
+use crate::model::{CacheEngine, CacheStatus, QueuedCacheOperation, Snapshot};
 
 const NAME: &str = "ServerlessCacheSnapshotName";
 const KIND: ErrorResourceKind = ErrorResourceKind::ServerlessSnapshot;
@@ -26,7 +26,7 @@ pub(crate) async fn create_snapshot(context: &RequestContext<'_>) -> Reply {
         SERVERLESS_SNAPSHOTS.set(&context.request(), &mut snapshot.settings)?;
         context.bind_key(&mut snapshot.settings)?;
         let mut cache = stored.record.clone();
-        cache.orders.push(CacheOperation::Snapshot {
+        cache.orders.push(QueuedCacheOperation::Snapshot {
             name: id.clone(),
             member: None,
         });
@@ -40,7 +40,7 @@ pub(crate) async fn create_snapshot(context: &RequestContext<'_>) -> Reply {
 /// `DescribeServerlessCacheSnapshots`.
 pub(crate) async fn describe_snapshots(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read_token(params)?;
+    let page = MarkerPageRequest::read_token(params)?;
     let source = validation::word(params, "SnapshotType", &["manual", "automated"])?;
     let cache = params.text("ServerlessCacheName");
     let mut found: Vec<StoredRecord<Snapshot>> = match params.text(NAME) {

@@ -1,7 +1,7 @@
 //! A serverless cache and its snapshots as answers show them.
 
 use quorate_control::{EndpointAddress, StoredRecord};
-use quorate_wire::parameters::ParameterRecord;
+use quorate_wire::request_parameters::ParameterBackedRecord;
 use quorate_wire::xml::XmlElement;
 
 use crate::api::RequestContext;
@@ -9,8 +9,8 @@ use crate::api::request_params::SERVERLESS;
 use crate::api::snapshot::{source_word, status_word};
 use crate::decide::endpoints::main_endpoint_id;
 use crate::model::{
-    Cache, CacheEngine, CacheSettings, ClientAuth, ServerlessSettings, Snapshot, SnapshotStatus,
-    UsageLimit,
+    Cache, CacheEngine, CacheSettings, ClientAuth, ServerlessSettings, ServerlessUsageLimit,
+    Snapshot, SnapshotStatus,
 };
 
 /// `ServerlessCache`, as an element of this name.
@@ -64,11 +64,11 @@ pub(super) fn cache(
 
 /// The `CacheUsageLimits` element. Limits that nobody asked for are left out: Terraform would take them for a change.
 fn usage_limits(settings: &ServerlessSettings) -> Option<XmlElement> {
-    let describe = |name, limit: UsageLimit| {
+    let describe = |name, limit: ServerlessUsageLimit| {
         let element = XmlElement::new(name)
             .field_if("Minimum", limit.minimum)
             .field_if("Maximum", limit.maximum);
-        (limit != UsageLimit::default()).then_some(element)
+        (limit != ServerlessUsageLimit::default()).then_some(element)
     };
     let storage = describe("DataStorage", settings.storage_gb).map(|it| it.field("Unit", "GB"));
     let ecpus = describe("ECPUPerSecond", settings.ecpus_per_second);

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_wire::page::PageRequest;
-use quorate_wire::parameters::ParameterTable;
+use quorate_wire::marker_pagination::MarkerPageRequest;
+use quorate_wire::request_parameters::RequestParameterTable;
 use quorate_wire::tags::read_tags;
 
 use crate::api::cache::CacheInventory;
@@ -17,8 +17,8 @@ use crate::api::{
     validation,
 };
 use crate::model::{
-    Cache, CacheKind, CacheOperation, CacheSettings, CacheStatus, MemberNumber, ShardNumber,
-    Snapshot, SnapshotSource, SnapshotStatus,
+    Cache, CacheKind, CacheSettings, CacheStatus, MemberNumber, QueuedCacheOperation, ShardNumber,
+    Snapshot, SnapshotStatus, SnapshotTrigger,
 };
 
 /// The most snapshots on one page of a response.
@@ -66,7 +66,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
             return Err(ElastiCacheError::InvalidState(kind, why));
         }
         let mut cache = stored.record.clone();
-        cache.order(CacheOperation::Snapshot {
+        cache.order(QueuedCacheOperation::Snapshot {
             name: id.clone(),
             member,
         });
@@ -126,7 +126,7 @@ pub(crate) async fn intent(
         kind: cache.kind,
         settings: cache.settings.clone(),
         copied_from: None,
-        source: SnapshotSource::Manual,
+        source: SnapshotTrigger::Manual,
         status: SnapshotStatus::Creating,
         created_at: UnixMillis::now(),
         shards: Vec::new(),
@@ -143,7 +143,7 @@ pub(crate) async fn intent(
 /// `DescribeSnapshots`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read_within(params, PAGE_MAX)?;
+    let page = MarkerPageRequest::read_within(params, PAGE_MAX)?;
     let with_groups = context.params.flag("ShowNodeGroupConfig")?;
     let mut snapshots: Vec<StoredRecord<Snapshot>> = context.list().await?;
     snapshots.retain(|snapshot| !snapshot.record.settings.is_serverless());
@@ -159,10 +159,10 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     match params.text("SnapshotSource") {
         None => {}
         Some("user" | "manual") => {
-            snapshots.retain(|snapshot| snapshot.record.source == SnapshotSource::Manual);
+            snapshots.retain(|snapshot| snapshot.record.source == SnapshotTrigger::Manual);
         }
         Some("system" | "automated") => {
-            snapshots.retain(|snapshot| snapshot.record.source == SnapshotSource::Automated);
+            snapshots.retain(|snapshot| snapshot.record.source == SnapshotTrigger::Automated);
         }
         Some(other) => {
             return invalid(format!(
@@ -203,7 +203,7 @@ pub(crate) async fn copy(context: &RequestContext<'_>) -> Reply {
 pub(crate) async fn begin_copy(
     context: &RequestContext<'_>,
     kind: ErrorResourceKind,
-    table: &ParameterTable,
+    table: &RequestParameterTable,
     member: &str,
 ) -> Result<(String, Snapshot)> {
     let params = &context.params;
@@ -216,7 +216,7 @@ pub(crate) async fn begin_copy(
         let id = free_name(context, kind, &target_member, target).await?;
         let mut snapshot = stored.record.clone();
         snapshot.copied_from = Some(stored.id.clone());
-        snapshot.source = SnapshotSource::Manual;
+        snapshot.source = SnapshotTrigger::Manual;
         snapshot.status = SnapshotStatus::Copying;
         snapshot.created_at = UnixMillis::now();
         // The copy starts without shard data. A background task copies the shards from the source snapshot.

@@ -5,7 +5,7 @@ use quorate_wire::xml::XmlElement;
 use crate::api::RequestContext;
 use crate::api::replication_group::{enabled, slots_text};
 use crate::api::subnet_group::vpc_of;
-use crate::model::{CacheKind, Snapshot, SnapshotSource, SnapshotStatus};
+use crate::model::{CacheKind, Snapshot, SnapshotStatus, SnapshotTrigger};
 use crate::offerings::has_data_tiering;
 
 const MIB: u64 = 1 << 20;
@@ -103,9 +103,9 @@ pub(crate) fn status_word(status: SnapshotStatus) -> &'static str {
     }
 }
 
-pub(crate) fn source_word(source: SnapshotSource) -> &'static str {
+pub(crate) fn source_word(source: SnapshotTrigger) -> &'static str {
     match source {
-        SnapshotSource::Manual => "manual",
-        SnapshotSource::Automated => "automated",
+        SnapshotTrigger::Manual => "manual",
+        SnapshotTrigger::Automated => "automated",
     }
 }

@@ -1,7 +1,7 @@
 //! Cache clusters.
 
 use super::fixture::{ApiFixture, CLUSTER, GROUP};
-use crate::model::{CacheKind, CacheOperation, CacheStatus, MemberNumber, ShardNumber};
+use crate::model::{CacheKind, CacheStatus, MemberNumber, QueuedCacheOperation, ShardNumber};
 
 #[tokio::test]
 async fn a_memcached_cluster_has_nodes_and_a_configuration_endpoint() {
@@ -78,7 +78,7 @@ async fn nodes_are_added_removed_and_rebooted() {
     world.settle("mem").await;
     let remove = "&NumCacheNodes=2&CacheNodeIdsToRemove.CacheNodeId.1=0001&ApplyImmediately=true";
     world.ok(&format!("{modify}{remove}")).await;
-    let order = CacheOperation::Remove(ShardNumber(1), vec![MemberNumber(1)]);
+    let order = QueuedCacheOperation::Remove(ShardNumber(1), vec![MemberNumber(1)]);
     assert_eq!(world.cache("mem").await.orders, [order]);
     world.settle("mem").await;
     let reboot = "Action=RebootCacheCluster&CacheClusterId=mem&CacheNodeIdsToReboot.CacheNodeId.1=";
@@ -284,9 +284,9 @@ async fn a_primary_hands_over_before_it_is_rebooted() {
             "Action=RebootCacheCluster&CacheClusterId=shop-{member}&CacheNodeIdsToReboot.CacheNodeId.1=0001"
         )
     };
-    let restart = |member| CacheOperation::Reboot(ShardNumber(1), vec![MemberNumber(member)]);
+    let restart = |member| QueuedCacheOperation::Reboot(ShardNumber(1), vec![MemberNumber(member)]);
     world.ok(&reboot("001")).await;
-    let lead = CacheOperation::MakePrimary(ShardNumber(1), MemberNumber(2));
+    let lead = QueuedCacheOperation::MakePrimary(ShardNumber(1), MemberNumber(2));
     assert_eq!(world.cache("shop").await.orders, [lead, restart(1)]);
     world.change("shop", |cache| cache.orders.clear()).await;
     world.settle("shop").await;

@@ -9,10 +9,12 @@ use quick_xml::Reader;
 use quick_xml::events::Event;
 use quorate_base::AccountId;
 use quorate_control::{Catalog, Endpoint, EndpointAddress, EndpointAllocator, StoredRecord, Txn};
-use quorate_wire::service::{AwsService, VerifiedCall};
+use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
 use crate::api::{ElastiCacheRegion, elasticache_service};
-use crate::model::{Cache, CacheEngine, CacheStatus, EngineVersion, HostEngineList, MemberState};
+use crate::model::{
+    Cache, CacheEngine, CacheStatus, HostEngineList, InstalledCacheVersion, MemberLifecycleState,
+};
 
 pub(crate) const GROUP: &str = "Action=CreateReplicationGroup&Version=2015-02-02&CacheNodeType=cache.t3.micro\
      &ReplicationGroupDescription=d&ReplicationGroupId=";
@@ -104,10 +106,12 @@ impl ApiFixture {
     ) -> ApiFixture {
         let catalog = Catalog::in_memory();
         for zone in ZONES {
-            let engines = engines.iter().map(|(engine, version)| EngineVersion {
-                engine: *engine,
-                version: (*version).into(),
-            });
+            let engines = engines
+                .iter()
+                .map(|(engine, version)| InstalledCacheVersion {
+                    engine: *engine,
+                    version: (*version).into(),
+                });
             let host = HostEngineList {
                 engines: engines.collect(),
                 sentinel,
@@ -126,7 +130,7 @@ impl ApiFixture {
             name: "us-east-1".parse().unwrap(),
             zones: ZONES.iter().map(|zone| zone.parse().unwrap()).collect(),
             catalog: catalog.clone(),
-            window_hour: quorate_base::BackupWindowHour::default(),
+            window_hour: quorate_base::DefaultBackupWindowHour::default(),
             endpoint_address: [127, 0, 0, 1].into(),
             endpoint_host: Default::default(),
             subnets: None,
@@ -141,7 +145,7 @@ impl ApiFixture {
     }
 
     pub(crate) async fn call(&self, body: &str) -> (u16, ParsedXmlResponse) {
-        let call = VerifiedCall {
+        let call = AuthenticatedApiCall {
             region: "us-east-1".parse().unwrap(),
             account: AccountId::default(),
             access_key: "AKIATEST".into(),
@@ -198,7 +202,7 @@ impl ApiFixture {
                 for (number, member) in &mut shard.members {
                     let zone = ZONES[usize::from(number.0 - 1) % ZONES.len()];
                     member.node = Some(format!("{zone}-1").parse().unwrap());
-                    member.state = MemberState::Running;
+                    member.state = MemberLifecycleState::Running;
                 }
             }
         })

@@ -4,7 +4,7 @@ use quorate_base::UnixMillis;
 use quorate_control::Txn;
 
 use super::fixture::{ApiFixture, GROUP};
-use crate::model::{Event, EventSource};
+use crate::model::{CacheEventSourceType, Event};
 
 const CREATE: &str = "Action=CreateCacheParameterGroup&CacheParameterGroupName=Mine&CacheParameterGroupFamily=redis7&Description=d";
 const MODIFY: &str = "Action=ModifyCacheParameterGroup&CacheParameterGroupName=mine";
@@ -172,7 +172,7 @@ async fn events_are_found_by_source_and_time() {
     ] {
         let event = Event {
             at,
-            source: EventSource::ReplicationGroup,
+            source: CacheEventSourceType::ReplicationGroup,
             source_id: source_id.into(),
             message: "Failover complete".into(),
         };

@@ -4,7 +4,8 @@ mod refusals;
 
 use super::fixture::{ApiFixture, GROUP};
 use crate::model::{
-    CacheEngine, CacheOperation, CacheStatus, ClientAuth, DesiredState, MemberNumber, ShardNumber,
+    CacheEngine, CacheStatus, ClientAuth, DesiredCacheState, MemberNumber, QueuedCacheOperation,
+    ShardNumber,
 };
 
 #[tokio::test]
@@ -138,7 +139,7 @@ async fn replicas_come_with_ports_and_go_by_orders() {
     let going = vec![MemberNumber(3), MemberNumber(4)];
     assert_eq!(
         cache.orders,
-        [CacheOperation::Remove(ShardNumber(1), going)]
+        [QueuedCacheOperation::Remove(ShardNumber(1), going)]
     );
     assert_eq!(cache.settings.replicas, 1);
     let gone = world
@@ -174,7 +175,7 @@ async fn a_test_of_failover_needs_failover() {
     world.ok(&format!("{test}shop")).await;
     assert_eq!(
         world.cache("shop").await.orders,
-        [CacheOperation::TestFailover(ShardNumber(1))]
+        [QueuedCacheOperation::TestFailover(ShardNumber(1))]
     );
 }
 
@@ -213,7 +214,7 @@ async fn modifications_take_effect_or_wait() {
     world
         .ok(&format!("{modify}&PrimaryClusterId=shop-002"))
         .await;
-    let order = CacheOperation::MakePrimary(ShardNumber(1), MemberNumber(2));
+    let order = QueuedCacheOperation::MakePrimary(ShardNumber(1), MemberNumber(2));
     assert_eq!(world.cache("shop").await.orders, [order]);
 }
 
@@ -310,7 +311,7 @@ async fn after_deletion_the_next_answer_says_deleting() {
     assert_eq!(answer.text("ReplicationGroup/Status"), Some("deleting"));
     let desired = world.cache("shop").await.desired;
     let final_snapshot = Some(String::from("last"));
-    assert_eq!(desired, DesiredState::Deleted { final_snapshot });
+    assert_eq!(desired, DesiredCacheState::Deleted { final_snapshot });
     let snapshot = world.ok("Action=DescribeSnapshots&SnapshotName=last").await;
     assert_eq!(snapshot.text("Snapshot/SnapshotStatus"), Some("creating"));
     world
@@ -369,7 +370,7 @@ async fn cluster_mode_has_shards_with_slots() {
             "{reshard}3&NodeGroupsToRemove.NodeGroupToRemove.1=0002"
         ))
         .await;
-    let order = CacheOperation::RemoveShards(vec![ShardNumber(2)]);
+    let order = QueuedCacheOperation::RemoveShards(vec![ShardNumber(2)]);
     assert_eq!(world.cache("big").await.orders, [order]);
 }
 

@@ -1,7 +1,7 @@
 //! Snapshots.
 
 use super::fixture::{ApiFixture, CLUSTER, GROUP};
-use crate::model::{CacheOperation, CacheStatus, Snapshot, SnapshotStatus};
+use crate::model::{CacheStatus, QueuedCacheOperation, Snapshot, SnapshotStatus};
 
 const CREATE: &str = "Action=CreateSnapshot&SnapshotName=S1";
 
@@ -26,7 +26,7 @@ async fn a_snapshot_is_ordered_copied_restored_and_deleted() {
     let name = String::from("s1");
     assert_eq!(
         cache.orders,
-        [CacheOperation::Snapshot { name, member: None }]
+        [QueuedCacheOperation::Snapshot { name, member: None }]
     );
     world.settle("shop").await;
     let again = format!("{CREATE}&ReplicationGroupId=shop");

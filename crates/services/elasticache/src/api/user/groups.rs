@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
 
@@ -51,7 +51,7 @@ pub(crate) async fn create_group(context: &RequestContext<'_>) -> Reply {
 
 /// `DescribeUserGroups`.
 pub(crate) async fn describe_groups(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let groups = match context.params.text("UserGroupId") {
         Some(name) => vec![find_group(context, name).await?],
         None => context.list().await?,

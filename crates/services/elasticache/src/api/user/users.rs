@@ -1,7 +1,7 @@
 //! `CreateUser`, `DescribeUsers`, `ModifyUser`, `DeleteUser`.
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
 
@@ -50,7 +50,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 /// `DescribeUsers`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     let groups: Vec<StoredRecord<UserGroup>> = context.list().await?;
     let users: Vec<StoredRecord<User>> = context.list().await?;
     let caches = CacheInventory::read(context).await?;

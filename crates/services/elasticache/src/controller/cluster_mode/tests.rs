@@ -10,7 +10,7 @@ use super::*;
 use crate::controller::ControllerConfig;
 use crate::decide::cluster_takeover::VOTE_WAIT_MS;
 use crate::decide::fixture;
-use crate::model::{CacheStatus, EngineState, MemberReport, ReplicationLink, ShardMember};
+use crate::model::{CacheStatus, MemberReport, ReplicationLink, ReportedEngineState, ShardMember};
 
 const FIRST: ShardNumber = ShardNumber(1);
 
@@ -72,9 +72,9 @@ impl ClusterModeFixture {
         let lost = self.losing.contains(&at) && !down;
         MemberReport {
             engine: match (self.down.contains(&at), leads) {
-                (true, _) => EngineState::Down,
-                (false, true) => EngineState::Leading,
-                (false, false) => EngineState::Following,
+                (true, _) => ReportedEngineState::Down,
+                (false, true) => ReportedEngineState::Leading,
+                (false, false) => ReportedEngineState::Following,
             },
             epoch: shard.epoch,
             started: member.started,
@@ -247,7 +247,7 @@ async fn slots_are_spread_once_the_members_of_a_new_shard_run() {
 #[tokio::test]
 async fn a_shard_goes_only_without_slots_and_its_order_with_it() {
     let mut region = ClusterModeFixture::new(2);
-    region.cache.orders = vec![CacheOperation::RemoveShards(vec![ShardNumber(2)])];
+    region.cache.orders = vec![QueuedCacheOperation::RemoveShards(vec![ShardNumber(2)])];
     assert!(region.step().await.is_some());
     assert_eq!(region.shard(2).slots_wanted, Some(Vec::new()));
     assert_eq!(region.shard(1).slots_wanted, Some(range(0, 16_383)));
@@ -263,7 +263,7 @@ async fn a_shard_goes_only_without_slots_and_its_order_with_it() {
     assert!(region.shard(2).slots_wanted.is_none());
     assert!(region.step().await.is_some());
     let mut members = region.shard(2).members.values();
-    assert!(members.all(|member| member.state == MemberState::Leaving));
+    assert!(members.all(|member| member.state == MemberLifecycleState::Leaving));
     assert_eq!(region.step().await, None, "they are still there");
     region.shard(2).members.clear();
     assert!(region.step().await.is_some());

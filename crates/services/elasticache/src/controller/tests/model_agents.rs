@@ -20,13 +20,14 @@ impl ModelAgents {
     pub(super) fn pass(&mut self, cache: &mut Cache, now: UnixMillis) {
         let is_deleted = matches!(
             cache.desired,
-            DesiredState::Deleted {
+            DesiredCacheState::Deleted {
                 final_snapshot: None
             }
         );
         let is_bad = cache.settings.node_type == BAD_TYPE;
         let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
-        let stays = |member: &ShardMember| !is_deleted && member.state != MemberState::Leaving;
+        let stays =
+            |member: &ShardMember| !is_deleted && member.state != MemberLifecycleState::Leaving;
         shard.members.retain(|_, member| stays(member));
         self.running.retain(|it| shard.members.contains_key(it));
         let mut is_failing = false;

@@ -22,7 +22,7 @@ pub(super) fn node(letter: char) -> NodeId {
 impl TestRegion {
     pub(super) async fn new(cache: &Cache) -> TestRegion {
         let catalog = Catalog::in_memory();
-        let engine = |engine| EngineVersion {
+        let engine = |engine| InstalledCacheVersion {
             engine,
             version: String::from("7.0.15"),
         };
@@ -71,9 +71,9 @@ impl TestRegion {
             || cache.kind == CacheKind::Memcached;
         MemberReport {
             engine: match (self.down.contains(&number), leads) {
-                (true, _) => EngineState::Down,
-                (false, true) => EngineState::Leading,
-                (false, false) => EngineState::Following,
+                (true, _) => ReportedEngineState::Down,
+                (false, true) => ReportedEngineState::Leading,
+                (false, false) => ReportedEngineState::Following,
             },
             epoch: Epoch(1),
             started: member.started,
@@ -99,7 +99,9 @@ impl TestRegion {
         let session = |node: NodeId| {
             let mut observed = BTreeMap::new();
             for (number, member) in &cache.topology.shards[&SHARD].members {
-                if member.node.as_ref() == Some(&node) && member.state != MemberState::Placed {
+                if member.node.as_ref() == Some(&node)
+                    && member.state != MemberLifecycleState::Placed
+                {
                     let report = serde_json::to_vec(&self.report(cache, *number, member)).unwrap();
                     observed.insert(
                         MemberReport::key(&cache.resource_id, SHARD, *number),
@@ -112,7 +114,7 @@ impl TestRegion {
                 replicas: 5,
                 down: false,
             };
-            let watch = SentinelReport {
+            let watch = HostSentinelsReport {
                 caches: BTreeMap::from_iter((!self.headless).then(|| (String::from("c"), seen))),
             };
             let watch = serde_json::to_vec(&watch).unwrap();

@@ -10,7 +10,7 @@ use crate::model::PlannedSwitchover;
 /// shard/node, the nodes 1/1, 1/2, 2/1 and 2/2 have the fixture's addresses 1, 2, 11 and 12.
 struct TestRedisCluster {
     topology: CacheTopology,
-    nodes: Vec<ClusterNode>,
+    nodes: Vec<RedisClusterNode>,
     own: (u16, u16),
     forming: bool,
     linked: bool,
@@ -22,18 +22,18 @@ struct TestRedisCluster {
 
 const HALF: u16 = 8_191;
 
-fn id(shard: u16, member: u16) -> ClusterNodeId {
-    ClusterNodeId::parse(&format!("{:040x}", shard * 10 + member)).unwrap()
+fn id(shard: u16, member: u16) -> RedisClusterNodeId {
+    RedisClusterNodeId::parse(&format!("{:040x}", shard * 10 + member)).unwrap()
 }
 
 fn address(shard: u16, member: u16) -> SocketAddr {
     fixture::at((shard - 1) * 10 + member)
 }
 
-fn node(shard: u16, member: u16) -> ClusterNode {
+fn node(shard: u16, member: u16) -> RedisClusterNode {
     let leads = member == 1;
     let (first, last) = [(0, HALF), (HALF + 1, SLOTS - 1)][usize::from(shard - 1)];
-    ClusterNode {
+    RedisClusterNode {
         id: id(shard, member),
         address: Some(address(shard, member)),
         myself: false,
@@ -86,7 +86,7 @@ impl TestRedisCluster {
         world
     }
 
-    fn node(&mut self, shard: u16, member: u16) -> &mut ClusterNode {
+    fn node(&mut self, shard: u16, member: u16) -> &mut RedisClusterNode {
         let mut nodes = self.nodes.iter_mut();
         nodes.find(|n| n.id == id(shard, member)).unwrap()
     }
@@ -233,13 +233,13 @@ fn who_is_gone_is_forgotten_but_not_with_slots_that_nobody_can_take() {
     let stranger = |slots: Vec<(u16, u16)>, failed| {
         TestRedisCluster::with((1, 2), |w| {
             let mut gone = node(1, 1);
-            gone.id = ClusterNodeId::parse(&"f".repeat(40)).unwrap();
+            gone.id = RedisClusterNodeId::parse(&"f".repeat(40)).unwrap();
             gone.address = Some(fixture::at(99));
             (gone.linked, gone.failed, gone.slots) = (false, failed, slots);
             w.nodes.push(gone);
         })
     };
-    let gone = ClusterNodeId::parse(&"f".repeat(40)).unwrap();
+    let gone = RedisClusterNodeId::parse(&"f".repeat(40)).unwrap();
     let forgets = Some(ClusterModeStep::Forget(gone));
     assert_eq!(stranger(Vec::new(), false).step(), forgets);
     assert_eq!(stranger(vec![(0, HALF)], false).step(), None);
@@ -362,7 +362,7 @@ fn a_stopped_primary_has_a_successor_once_the_record_has_a_later_election() {
     let mut world = TestRedisCluster::new((1, 1));
     let shard = world.shard(1);
     shard.elected = 6;
-    let lead = |epoch, has_slots| ClusterPrimaryState { epoch, has_slots };
+    let lead = |epoch, has_slots| NodesConfPrimaryState { epoch, has_slots };
     let successor =
         |shard: &Shard, own, epoch| successor_of(shard, MemberNumber(own), lead(epoch, true));
     assert_eq!(successor(shard, 2, 5), Some(MemberNumber(1)));

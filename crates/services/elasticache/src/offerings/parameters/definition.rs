@@ -8,11 +8,11 @@ pub struct ParameterDefinition {
     /// The parameter's value where no parameter group sets one.
     pub default: &'static str,
     /// The parameter's type and allowed values.
-    pub kind: ParameterKind,
+    pub kind: CacheParameterValueType,
     /// Whether users may set the parameter.
     pub modifiable: bool,
     /// When a change of the parameter takes effect.
-    pub change: ChangeType,
+    pub change: ParameterChangeType,
     /// The first cache engine version that has the parameter; empty if all versions have it.
     pub since: &'static str,
     /// Whether only Valkey has this parameter.
@@ -27,7 +27,7 @@ pub struct ParameterDefinition {
 pub(super) const fn live(
     name: &'static str,
     default: &'static str,
-    kind: ParameterKind,
+    kind: CacheParameterValueType,
     description: &'static str,
 ) -> ParameterDefinition {
     ParameterDefinition {
@@ -35,7 +35,7 @@ pub(super) const fn live(
         default,
         kind,
         modifiable: true,
-        change: ChangeType::Immediate,
+        change: ParameterChangeType::Immediate,
         since: "",
         is_valkeys: false,
         recorded: None,
@@ -47,11 +47,11 @@ pub(super) const fn live(
 pub(super) const fn at_start(
     name: &'static str,
     default: &'static str,
-    kind: ParameterKind,
+    kind: CacheParameterValueType,
     description: &'static str,
 ) -> ParameterDefinition {
     ParameterDefinition {
-        change: ChangeType::RequiresReboot,
+        change: ParameterChangeType::RequiresReboot,
         ..live(name, default, kind, description)
     }
 }
@@ -86,7 +86,7 @@ impl ParameterDefinition {
 
 /// The type and allowed values of a cache parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ParameterKind {
+pub enum CacheParameterValueType {
     /// The parameter's value is `yes` or `no`.
     YesNo,
     /// The parameter's value is `0` or `1`.
@@ -109,7 +109,7 @@ pub enum ParameterKind {
 
 /// When a change of a cache parameter takes effect: the API's `ChangeType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ChangeType {
+pub enum ParameterChangeType {
     /// A change takes effect on running engines.
     Immediate,
     /// A change takes effect at the engine's next start.

@@ -2,8 +2,8 @@
 //!
 //! Names and bounds are those of the ElastiCache user guide; defaults are those of a modern Memcached.
 
+use super::CacheParameterValueType::{Bit, Factor, Integer, Owned, Words};
 use super::ParameterDefinition;
-use super::ParameterKind::{Bit, Factor, Integer, Owned, Words};
 use super::definition::at_start;
 
 #[rustfmt::skip]

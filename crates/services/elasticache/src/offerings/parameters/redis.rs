@@ -2,8 +2,8 @@
 //!
 //! Names, defaults and bounds are those of the ElastiCache user guide, where it has them; descriptions are our own.
 
+use super::CacheParameterValueType::{Blocked, Integer, Letters, Owned, Words, YesNo, ZeroOr};
 use super::ParameterDefinition;
-use super::ParameterKind::{Blocked, Integer, Letters, Owned, Words, YesNo, ZeroOr};
 use super::definition::{at_start, live};
 
 const OF_AWS: &str = "only AWS's build of the engine has it";

@@ -1,7 +1,9 @@
 //! Validates the values of cache parameters, and describes the allowed ones.
 
-use crate::offerings::commands::blocked_commands;
-use crate::offerings::parameters::{ChangeType, ParameterDefinition, ParameterKind};
+use crate::offerings::acl_commands::blocked_commands;
+use crate::offerings::parameters::{
+    CacheParameterValueType, ParameterChangeType, ParameterDefinition,
+};
 
 impl ParameterDefinition {
     /// Validates a value that a user sets for this cache parameter.
@@ -29,17 +31,17 @@ impl ParameterDefinition {
     #[must_use]
     pub fn allowed(&self) -> String {
         match self.kind {
-            ParameterKind::YesNo => String::from("yes,no"),
-            ParameterKind::Bit => String::from("0,1"),
-            ParameterKind::Integer(first, last) => format!("{first}-{last}"),
-            ParameterKind::ZeroOr(first, last) => format!("0,{first}-{last}"),
-            ParameterKind::Factor => String::from("1.01-10.0"),
-            ParameterKind::Words(words) => words.join(","),
-            ParameterKind::Letters(letters) => format!("any of the letters {letters}"),
-            ParameterKind::Blocked => String::from(
+            CacheParameterValueType::YesNo => String::from("yes,no"),
+            CacheParameterValueType::Bit => String::from("0,1"),
+            CacheParameterValueType::Integer(first, last) => format!("{first}-{last}"),
+            CacheParameterValueType::ZeroOr(first, last) => format!("0,{first}-{last}"),
+            CacheParameterValueType::Factor => String::from("1.01-10.0"),
+            CacheParameterValueType::Words(words) => words.join(","),
+            CacheParameterValueType::Letters(letters) => format!("any of the letters {letters}"),
+            CacheParameterValueType::Blocked => String::from(
                 "commands of Redis 6.0, each followed by the word blocked; other new names are not offered",
             ),
-            ParameterKind::Owned => String::new(),
+            CacheParameterValueType::Owned => String::new(),
         }
     }
 
@@ -47,15 +49,15 @@ impl ParameterDefinition {
     #[must_use]
     pub fn data_type(&self) -> &'static str {
         match self.kind {
-            ParameterKind::Bit => "boolean",
-            ParameterKind::Integer(..) | ParameterKind::ZeroOr(..) => "integer",
-            ParameterKind::Factor => "float",
+            CacheParameterValueType::Bit => "boolean",
+            CacheParameterValueType::Integer(..) | CacheParameterValueType::ZeroOr(..) => "integer",
+            CacheParameterValueType::Factor => "float",
             _ => "string",
         }
     }
 }
 
-impl ParameterKind {
+impl CacheParameterValueType {
     fn takes(self, value: &str) -> bool {
         let number = || {
             let digits = value.strip_prefix('-').unwrap_or(value);
@@ -63,19 +65,19 @@ impl ParameterKind {
             value.parse::<i64>().ok().filter(|_| plain)
         };
         match self {
-            ParameterKind::YesNo => matches!(value, "yes" | "no"),
-            ParameterKind::Bit => matches!(value, "0" | "1"),
-            ParameterKind::Integer(first, last) => {
+            CacheParameterValueType::YesNo => matches!(value, "yes" | "no"),
+            CacheParameterValueType::Bit => matches!(value, "0" | "1"),
+            CacheParameterValueType::Integer(first, last) => {
                 number().is_some_and(|n| (first..=last).contains(&n))
             }
-            ParameterKind::ZeroOr(first, last) => {
+            CacheParameterValueType::ZeroOr(first, last) => {
                 number().is_some_and(|n| n == 0 || (first..=last).contains(&n))
             }
-            ParameterKind::Factor => value
+            CacheParameterValueType::Factor => value
                 .parse::<f64>()
                 .is_ok_and(|factor| (1.01..=10.0).contains(&factor)),
-            ParameterKind::Words(words) => words.contains(&value),
-            ParameterKind::Letters(letters) => {
+            CacheParameterValueType::Words(words) => words.contains(&value),
+            CacheParameterValueType::Letters(letters) => {
                 let mut seen = Vec::new();
                 value.chars().all(|c| {
                     let fits = letters.contains(c) && !seen.contains(&c);
@@ -83,19 +85,19 @@ impl ParameterKind {
                     fits
                 })
             }
-            ParameterKind::Blocked => blocked_commands(value).is_some(),
-            ParameterKind::Owned => false,
+            CacheParameterValueType::Blocked => blocked_commands(value).is_some(),
+            CacheParameterValueType::Owned => false,
         }
     }
 }
 
-impl ChangeType {
+impl ParameterChangeType {
     /// The parameter's `ChangeType`, as AWS's API spells it.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
-            ChangeType::Immediate => "immediate",
-            ChangeType::RequiresReboot => "requires-reboot",
+            ParameterChangeType::Immediate => "immediate",
+            ParameterChangeType::RequiresReboot => "requires-reboot",
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Model engines of one shard, reduced to which of them considers itself primary. Follows Redis's cluster specification.
 
-use quorate_engines::redis::{ClusterNode, ClusterNodeId, ClusterPrimaryState, SLOTS};
+use quorate_engines::redis::{NodesConfPrimaryState, RedisClusterNode, RedisClusterNodeId, SLOTS};
 
 use crate::decide::fixture;
 use crate::simulated::data::{MEMBERS, SimulatedEngineData, number};
@@ -12,7 +12,7 @@ const REJOIN: u64 = 20;
 
 /// The latest cluster gossip that a simulated server has heard about another one.
 #[derive(Debug, Clone, Copy)]
-struct LastGossip {
+struct SimulatedPeerGossip {
     follows: Option<usize>,
     epoch: u64,
     at: u64,
@@ -25,7 +25,7 @@ pub(super) struct SimulatedClusterServer {
     /// The simulated server that owns the shard's hash slots, as this server sees it.
     pub(super) owner: Option<usize>,
     serves_from: u64,
-    heard: [LastGossip; MEMBERS],
+    heard: [SimulatedPeerGossip; MEMBERS],
 }
 
 /// The simulated Redis Cluster servers, and the cluster bus between them.
@@ -37,7 +37,7 @@ pub(super) struct SimulatedRedisCluster {
 impl SimulatedRedisCluster {
     /// Creates the engines, with the first as primary.
     pub(super) fn new() -> SimulatedRedisCluster {
-        let heard = |member| LastGossip {
+        let heard = |member| SimulatedPeerGossip {
             follows: (member != 0).then_some(0),
             epoch: u64::from(member == 0),
             at: 0,
@@ -88,7 +88,7 @@ impl SimulatedRedisCluster {
                 let both = there(&self.all, timeline_printer) && there(&self.all, listener);
                 if timeline_printer != listener && both {
                     let SimulatedClusterServer { epoch, owner, .. } = self.all[timeline_printer];
-                    let reported = LastGossip {
+                    let reported = SimulatedPeerGossip {
                         follows: self.all[timeline_printer].data.follows,
                         epoch,
                         at: now,
@@ -105,7 +105,7 @@ impl SimulatedRedisCluster {
                         self.all[timeline_printer].apply_gossip(
                             timeline_printer,
                             owner,
-                            LastGossip { at, ..heard },
+                            SimulatedPeerGossip { at, ..heard },
                             true,
                         );
                     }
@@ -136,9 +136,9 @@ impl SimulatedRedisCluster {
     }
 
     /// The config epoch and slots with which the simulated server `own` would start as a primary; none if it would not be one.
-    pub(super) fn primary_claim(&self, own: usize) -> Option<ClusterPrimaryState> {
+    pub(super) fn primary_claim(&self, own: usize) -> Option<NodesConfPrimaryState> {
         let server = &self.all[own];
-        let lead = ClusterPrimaryState {
+        let lead = NodesConfPrimaryState {
             epoch: server.epoch,
             has_slots: server.owner == Some(own),
         };
@@ -164,7 +164,7 @@ impl SimulatedRedisCluster {
     }
 
     /// The simulated server's reply to `CLUSTER NODES`.
-    pub(super) fn nodes(&self, own: usize, now: u64) -> Vec<ClusterNode> {
+    pub(super) fn nodes(&self, own: usize, now: u64) -> Vec<RedisClusterNode> {
         let server = &self.all[own];
         let node = |member: usize| {
             let myself = member == own;
@@ -177,7 +177,7 @@ impl SimulatedRedisCluster {
                 (heard.follows, heard.epoch)
             };
             let silent = !myself && now - heard.at > SILENCE_MAX;
-            ClusterNode {
+            RedisClusterNode {
                 id: id(member),
                 address: Some(fixture::at(number(member))),
                 myself,
@@ -212,9 +212,9 @@ impl SimulatedClusterServer {
         &mut self,
         own: usize,
         from: usize,
-        reported: LastGossip,
+        reported: SimulatedPeerGossip,
         has_slots: bool,
-    ) -> Option<(usize, LastGossip)> {
+    ) -> Option<(usize, SimulatedPeerGossip)> {
         self.heard[from] = reported;
         if reported.follows.is_some() {
             // The sender is a replica, so it cannot still own the shard's slots.
@@ -224,7 +224,7 @@ impl SimulatedClusterServer {
             return None;
         }
         let known = self.owner.map(|owner| {
-            let own_epoch = LastGossip {
+            let own_epoch = SimulatedPeerGossip {
                 follows: None,
                 epoch: self.epoch,
                 at: reported.at,
@@ -252,11 +252,11 @@ impl SimulatedClusterServer {
     }
 }
 
-fn id(member: usize) -> ClusterNodeId {
-    ClusterNodeId::parse(&format!("{member:040x}")).expect("an id")
+fn id(member: usize) -> RedisClusterNodeId {
+    RedisClusterNodeId::parse(&format!("{member:040x}")).expect("an id")
 }
 
 /// The index of the simulated server with this Redis cluster node id.
-pub(super) fn member_of(node: &ClusterNodeId) -> usize {
+pub(super) fn member_of(node: &RedisClusterNodeId) -> usize {
     usize::from_str_radix(node.as_str(), 16).expect("an id of this world")
 }

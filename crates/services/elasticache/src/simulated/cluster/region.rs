@@ -14,11 +14,11 @@ use crate::decide::cluster_takeover::{ReportsByShard, decide_takeover};
 use crate::decide::data_completeness::{becomes_whole, copied_epoch, may_lack};
 use crate::decide::fixture;
 use crate::model::{
-    CacheTopology, EngineState, MemberNumber, MemberReport, Shard, ShardNumber, SlotRange,
+    CacheTopology, MemberNumber, MemberReport, ReportedEngineState, Shard, ShardNumber, SlotRange,
 };
 use crate::simulated::data::{self, MEMBERS, SimulatedEngineData, number};
-use crate::simulated::host::{InjectedFault, SimulatedHost};
-use crate::simulated::runner::{
+use crate::simulated::host::{SimulatedHost, SimulatedMemberFault};
+use crate::simulated::simulation_runner::{
     CacheSimulation, LEASE, STEP_MS, SimulationHistory, SimulationResult, play,
 };
 
@@ -136,8 +136,8 @@ impl ClusterModeSimulation {
         }
         let fault = self.agents[member].host.suffer(self.now, &mut self.rng);
         self.trace(&format!("{member}: {fault:?}"));
-        if fault != InjectedFault::Unplugged {
-            self.end(member, fault == InjectedFault::StoppedInOrder);
+        if fault != SimulatedMemberFault::Unplugged {
+            self.end(member, fault == SimulatedMemberFault::StoppedInOrder);
         }
         if fault.ends_all() {
             self.agents[member].last_report = None;
@@ -199,7 +199,7 @@ impl ClusterModeSimulation {
             let leads = lead.is_some() && successor.is_none();
             let waits = wait_to_start(shard, me, leads, lacks, down_ms).is_some();
             if waits && self.broken != InjectedClusterBug::StartsAtOnce {
-                self.report(own, shard.epoch, EngineState::Down);
+                self.report(own, shard.epoch, ReportedEngineState::Down);
                 return;
             }
             agent.is_whole = !lacks;
@@ -237,9 +237,9 @@ impl ClusterModeSimulation {
         }
         agent.formed |= is_formed(&facts);
         let state = match &info.replica {
-            _ if !agent.formed || !has_its_role(&facts) => EngineState::Starting,
-            Some(_) => EngineState::Following,
-            None => EngineState::Leading,
+            _ if !agent.formed || !has_its_role(&facts) => ReportedEngineState::Starting,
+            Some(_) => ReportedEngineState::Following,
+            None => ReportedEngineState::Leading,
         };
         self.report(own, shard.epoch, state);
     }
@@ -266,7 +266,7 @@ impl ClusterModeSimulation {
         }
     }
 
-    fn report(&mut self, own: usize, epoch: Epoch, engine: EngineState) {
+    fn report(&mut self, own: usize, epoch: Epoch, engine: ReportedEngineState) {
         let data = &self.servers.all[own].data;
         let agent = &mut self.agents[own];
         let lost = agent.lost_since;

@@ -6,10 +6,10 @@ use quorate_base::Epoch;
 
 use crate::decide::data_completeness::{becomes_whole, may_be_promoted};
 use crate::decide::fixture;
-use crate::model::{Cache, EngineState, MemberReport};
+use crate::model::{Cache, MemberReport, ReportedEngineState};
 use crate::simulated::data::{SimulatedEngineData, number};
 use crate::simulated::host::SimulatedHost;
-use crate::simulated::runner::STEP_MS;
+use crate::simulated::simulation_runner::STEP_MS;
 
 /// A simulated agent's state for its member, and its host.
 #[derive(Debug, Clone)]
@@ -119,7 +119,7 @@ impl SimulatedGroupAgent {
 
     pub(super) fn report(
         &mut self,
-        engine: EngineState,
+        engine: ReportedEngineState,
         epoch: Epoch,
         data: &SimulatedEngineData,
         now: u64,

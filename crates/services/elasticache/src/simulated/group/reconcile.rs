@@ -6,16 +6,16 @@ use quorate_base::NodeId;
 
 use super::agent::{SimulatedGroupAgent, at, member_at};
 use super::region::{InjectedSentinelBug, SHARD, SentinelGroupSimulation};
-use super::sentinels::SentinelMonitorState;
+use super::sentinels::SimulatedSentinelMonitor;
 use crate::decide::data_completeness::{has_its_epoch, may_lack, starts_whole};
 use crate::decide::failover::{
     ShardMemberReports, decide_successor, is_watched, needs_primary_address, primary_to_watch,
     quorum,
 };
 use crate::decide::member::{MemberStep, MemberStepInputs, ObservedEngineState, decide_member};
-use crate::model::{EngineState, MemberNumber, SentinelCacheView};
+use crate::model::{MemberNumber, ReportedEngineState, SentinelCacheView};
 use crate::simulated::data::{MEMBERS, number};
-use crate::simulated::runner::{CacheSimulation, LEASE, STEP_MS};
+use crate::simulated::simulation_runner::{CacheSimulation, LEASE, STEP_MS};
 
 /// The number of simulation steps that a host may be down before its cache node moves to another host.
 const REPLACE_AFTER: u64 = 100;
@@ -211,8 +211,8 @@ impl SentinelGroupSimulation {
                 let lost = data.follows.is_some() && !data.linked && !data.is_copying();
                 agent.lost_since = lost.then(|| agent.lost_since.unwrap_or(now));
                 let state = match data.follows {
-                    Some(_) => EngineState::Following,
-                    None => EngineState::Leading,
+                    Some(_) => ReportedEngineState::Following,
+                    None => ReportedEngineState::Leading,
                 };
                 agent.report(state, epoch, data, now);
                 self.note_started(own, has_catalog);
@@ -220,7 +220,9 @@ impl SentinelGroupSimulation {
                     self.hand_over(own);
                 }
             }
-            MemberStep::Wait(_) => agent.report(EngineState::Down, epoch, &self.servers[own], now),
+            MemberStep::Wait(_) => {
+                agent.report(ReportedEngineState::Down, epoch, &self.servers[own], now)
+            }
             other => panic!("nobody comes or goes in this world: {other:?}"),
         }
     }
@@ -324,7 +326,9 @@ fn ms_since(since: Option<u64>, now: u64) -> u64 {
 }
 
 /// A Sentinel's reply: the primary's address, its monitoring state, and the configuration epoch.
-pub(super) fn sentinel_reply(watch: &SentinelMonitorState) -> (SocketAddr, SentinelCacheView, u64) {
+pub(super) fn sentinel_reply(
+    watch: &SimulatedSentinelMonitor,
+) -> (SocketAddr, SentinelCacheView, u64) {
     let replicas = (0..MEMBERS)
         .filter(|member| watch.may_promote(*member))
         .count();

@@ -8,14 +8,16 @@ use quorate_base::UnixMillis;
 use super::agent::SimulatedGroupAgent;
 use super::reconcile::sentinel_reply;
 use super::sentinels::{self, SimulatedSentinel};
-use crate::decide::endpoints::ObservedMemberState;
+use crate::decide::endpoints::EndpointTargetState;
 use crate::decide::failover::decide_replacement_primary;
 use crate::decide::fixture;
-use crate::decide::status::unsettled;
-use crate::model::{Cache, EngineState, MemberNumber, MemberState, Shard, ShardNumber};
+use crate::decide::status_transitions::unsettled;
+use crate::model::{
+    Cache, MemberLifecycleState, MemberNumber, ReportedEngineState, Shard, ShardNumber,
+};
 use crate::simulated::data::{self, MEMBERS, SimulatedEngineData, number};
-use crate::simulated::host::InjectedFault;
-use crate::simulated::runner::{
+use crate::simulated::host::SimulatedMemberFault;
+use crate::simulated::simulation_runner::{
     CacheSimulation, LEASE, STEP_MS, SimulationHistory, SimulationResult, play,
 };
 
@@ -144,8 +146,8 @@ impl SentinelGroupSimulation {
         }
         let fault = self.agents[member].host.suffer(self.now, &mut self.rng);
         self.trace(&format!("{member}: {fault:?}"));
-        if fault != InjectedFault::Unplugged {
-            self.end(member, fault == InjectedFault::StoppedInOrder);
+        if fault != SimulatedMemberFault::Unplugged {
+            self.end(member, fault == SimulatedMemberFault::StoppedInOrder);
         }
         if fault.ends_all() {
             self.silence(member);
@@ -199,11 +201,11 @@ impl SentinelGroupSimulation {
             let at = MemberNumber(number(member));
             let report = reports.get(&at).filter(|_| is_alive(member));
             let unseen = if is_alive(member) {
-                ObservedMemberState::Down
+                EndpointTargetState::Down
             } else {
-                ObservedMemberState::Away
+                EndpointTargetState::Away
             };
-            ((SHARD, at), report.map_or(unseen, ObservedMemberState::of))
+            ((SHARD, at), report.map_or(unseen, EndpointTargetState::of))
         };
         let sights = (0..MEMBERS).map(sight).collect();
         let all_answer = (0..MEMBERS).all(is_alive);
@@ -238,7 +240,12 @@ impl SentinelGroupSimulation {
             let epoch = self.shard().epoch;
             let agent = &mut self.agents[member];
             agent.next_poll = self.now;
-            agent.report(EngineState::Down, epoch, &self.servers[member], self.now);
+            agent.report(
+                ReportedEngineState::Down,
+                epoch,
+                &self.servers[member],
+                self.now,
+            );
         }
     }
 
@@ -332,7 +339,7 @@ impl CacheSimulation for SentinelGroupSimulation {
         let mut members = self.shard().members.values();
         self.is_sole_primary(primary)
             && self.shard().coordinated.is_none()
-            && members.all(|m| m.state == MemberState::Running && m.started == m.restarts)
+            && members.all(|m| m.state == MemberLifecycleState::Running && m.started == m.restarts)
             && self.sentinels.iter().all(|sentinel| {
                 let watch = sentinel.watch.as_ref();
                 watch.is_some_and(|watch| {

@@ -23,7 +23,7 @@ const CONTRADICTION_MAX: u64 = FAILOVER_TIMEOUT;
 const UNLINKED_MAX: u64 = 10 * DOWN_AFTER;
 
 #[derive(Debug, Clone, Copy, Default)]
-struct SentinelServerView {
+struct SimulatedSentinelServerView {
     /// When the server last answered this Sentinel.
     heard: u64,
     /// When the server last reported its replication state.
@@ -37,7 +37,7 @@ struct SentinelServerView {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct SentinelFailover {
+struct SimulatedSentinelFailover {
     epoch: u64,
     since: u64,
     promoted: usize,
@@ -45,15 +45,15 @@ struct SentinelFailover {
 
 /// A simulated Sentinel's monitoring state for the replication group.
 #[derive(Debug, Clone)]
-pub(super) struct SentinelMonitorState {
+pub(super) struct SimulatedSentinelMonitor {
     pub(super) primary: usize,
     pub(super) config_epoch: u64,
     pub(super) replicas: [bool; MEMBERS],
     pub(super) down_since: Option<u64>,
     /// How many Sentinels must agree for this one to lead a failover.
     pub(super) quorum: u16,
-    known: [SentinelServerView; MEMBERS],
-    failover: Option<SentinelFailover>,
+    known: [SimulatedSentinelServerView; MEMBERS],
+    failover: Option<SimulatedSentinelFailover>,
     /// When this Sentinel last tried to lead a failover, or voted for another Sentinel to lead one.
     tried: Option<u64>,
 }
@@ -61,7 +61,7 @@ pub(super) struct SentinelMonitorState {
 #[derive(Debug, Clone, Default)]
 pub(super) struct SimulatedSentinel {
     pub(super) runs: bool,
-    pub(super) watch: Option<SentinelMonitorState>,
+    pub(super) watch: Option<SimulatedSentinelMonitor>,
     /// The newest election epoch that this Sentinel knows. The next field is the newest epoch in which it has voted.
     epoch: u64,
     voted: u64,
@@ -78,13 +78,13 @@ impl SimulatedSentinel {
 
     pub(super) fn watch(&mut self, primary: usize, elected: u64, now: u64) {
         self.epoch = self.epoch.max(elected);
-        let known = SentinelServerView {
+        let known = SimulatedSentinelServerView {
             heard: now,
             reported_at: now,
             follows_since: now,
-            ..SentinelServerView::default()
+            ..SimulatedSentinelServerView::default()
         };
-        self.watch = Some(SentinelMonitorState {
+        self.watch = Some(SimulatedSentinelMonitor {
             primary,
             config_epoch: elected,
             replicas: [false; MEMBERS],
@@ -123,7 +123,7 @@ impl SimulatedSentinel {
     }
 }
 
-impl SentinelMonitorState {
+impl SimulatedSentinelMonitor {
     /// Whether this Sentinel knows the server as a replica that it may promote.
     pub(super) fn may_promote(&self, member: usize) -> bool {
         self.replicas[member] && self.known[member].promotable
@@ -183,10 +183,10 @@ impl SentinelMonitorState {
             self.primary = primary;
             // The Sentinel forgets the servers' states, as `sentinelResetMasterAndChangeAddress` does, and queries them again at
             // once.
-            self.known = [SentinelServerView {
+            self.known = [SimulatedSentinelServerView {
                 heard: now,
                 follows_since: now,
-                ..SentinelServerView::default()
+                ..SimulatedSentinelServerView::default()
             }; MEMBERS];
             self.down_since = None;
         }
@@ -241,10 +241,10 @@ fn elect(
     all: &mut [SimulatedSentinel],
     own: usize,
     others: &[usize],
-    watch: &mut SentinelMonitorState,
+    watch: &mut SimulatedSentinelMonitor,
     now: u64,
     rng: &mut StdRng,
-) -> Option<SentinelFailover> {
+) -> Option<SimulatedSentinelFailover> {
     let watches = |sentinel: &SimulatedSentinel, is_down: bool| {
         let theirs = sentinel.watch.as_ref();
         theirs.is_some_and(|w| w.primary == watch.primary && (!is_down || w.down_since.is_some()))
@@ -269,7 +269,7 @@ fn elect(
     watch
         .best(now)
         .filter(|_| elected)
-        .map(|promoted| SentinelFailover {
+        .map(|promoted| SimulatedSentinelFailover {
             epoch,
             since: now,
             promoted,
@@ -278,7 +278,7 @@ fn elect(
 
 /// Finishes a simulated Sentinel's failover: once the promoted server reports that it is primary, points the other servers at it.
 fn finish(
-    watch: &mut SentinelMonitorState,
+    watch: &mut SimulatedSentinelMonitor,
     servers: &mut [SimulatedEngineData],
     meets: &impl Fn(usize) -> bool,
     now: u64,
@@ -300,7 +300,7 @@ fn finish(
 }
 
 /// Marks the primary as down if it is silent, or has long reported itself as a replica.
-fn notice_down(watch: &mut SentinelMonitorState, now: u64) {
+fn notice_down(watch: &mut SimulatedSentinelMonitor, now: u64) {
     let known = &watch.known[watch.primary];
     let demoted =
         known.follows.is_some() && now - known.follows_since > DOWN_AFTER + 2 * INFO_PERIOD;
@@ -310,7 +310,7 @@ fn notice_down(watch: &mut SentinelMonitorState, now: u64) {
 
 /// Makes a simulated Sentinel reconfigure the replicas that have followed the wrong primary for too long.
 fn correct(
-    watch: &SentinelMonitorState,
+    watch: &SimulatedSentinelMonitor,
     servers: &mut [SimulatedEngineData],
     meets: &impl Fn(usize) -> bool,
     now: u64,

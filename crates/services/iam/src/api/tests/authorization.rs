@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::client::{administrator, allow, deny, text};
-use crate::KeyPermissions;
-use crate::PolicyEnforcement::{Enforce, Log, Off};
+use crate::LimitedKeyScope;
+use crate::PolicyEnforcementMode::{Enforce, Log, Off};
 
 #[tokio::test]
 async fn only_enforcement_refuses_and_a_refused_call_changes_nothing() {
@@ -92,7 +92,7 @@ async fn a_limited_key_reaches_only_what_its_options_name() {
         (true, None, Some("orders")),
     ];
     for (column, (is_read_only, service, table)) in options.into_iter().enumerate() {
-        let limits = KeyPermissions {
+        let limits = LimitedKeyScope {
             is_read_only,
             services: Vec::from_iter(service.map(String::from)),
             tables: Vec::from_iter(table.map(String::from)),

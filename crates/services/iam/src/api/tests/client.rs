@@ -7,11 +7,12 @@ use serde_json::{Value, json};
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, Txn};
 use quorate_policy::{GlobalConditionContext, RequiredPermission};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{AwsService, VerifiedCall};
+use quorate_wire::error::ApiListenerError;
+use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
 use crate::{
-    AccessKeyRecord, AuthenticatedCaller, Authorizer, IamService, PolicyEnforcement, StsService,
+    AdminAccessKeyRecord, AuthenticatedCaller, Authorizer, IamService, PolicyEnforcementMode,
+    StsService,
 };
 
 pub(super) const EVERYTHING: &str = "arn:aws:iam::aws:policy/AdministratorAccess";
@@ -42,9 +43,9 @@ pub(super) fn text<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
 }
 
 /// A test client with an administrator's access key, in a new AWS account without IAM entities.
-pub(super) async fn administrator(enforcement: PolicyEnforcement) -> TestClient {
+pub(super) async fn administrator(enforcement: PolicyEnforcementMode) -> TestClient {
     let catalog = Catalog::in_memory();
-    let record = AccessKeyRecord {
+    let record = AdminAccessKeyRecord {
         secret: "fake".into(),
         account: Default::default(),
         created_at: UnixMillis(0),
@@ -65,7 +66,7 @@ impl TestClient {
     /// Authenticates this client's key. An error is AWS's error code.
     pub(super) fn caller(&self) -> Result<AuthenticatedCaller, &'static str> {
         let found = self.gate.directory.find(&self.key, self.token.as_deref());
-        let key = found.map_err(|error| FrontDoorError::from(error).code)?;
+        let key = found.map_err(|error| ApiListenerError::from(error).code)?;
         Ok(AuthenticatedCaller {
             key,
             source: None,
@@ -73,7 +74,11 @@ impl TestClient {
         })
     }
 
-    pub(super) fn request(&self, action: &str, members: TestParameters<'_>) -> VerifiedCall {
+    pub(super) fn request(
+        &self,
+        action: &str,
+        members: TestParameters<'_>,
+    ) -> AuthenticatedApiCall {
         let mut headers = http::HeaderMap::new();
         headers.insert(
             "content-type",
@@ -86,7 +91,7 @@ impl TestClient {
             .append_pair("Action", action)
             .extend_pairs(members)
             .finish();
-        VerifiedCall {
+        AuthenticatedApiCall {
             region: "us-east-1".parse().unwrap(),
             account: Default::default(),
             access_key: self.key.clone(),

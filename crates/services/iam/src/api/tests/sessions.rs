@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::client::{EVERYTHING, TestClient, administrator, allow, policy, text};
-use crate::PolicyEnforcement::Enforce;
+use crate::PolicyEnforcementMode::Enforce;
 
 const ROLE: (&str, &str) = ("RoleName", "deploy");
 

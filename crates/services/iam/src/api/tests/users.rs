@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::client::{EVERYTHING, administrator, allow, deny, policy, text};
-use crate::PolicyEnforcement::Enforce;
+use crate::PolicyEnforcementMode::Enforce;
 
 #[tokio::test]
 async fn permissions_follow_groups_and_default_versions_at_once() {

@@ -6,8 +6,8 @@ use std::task::{Context, Poll, Waker};
 use serde_json::{Value, json};
 
 use quorate_control::Catalog;
-use quorate_wire::access::{ContextDepth, RequiredPermission};
-use quorate_wire::service::{AwsService, VerifiedCall};
+use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission};
+use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
 use crate::KmsService;
 
@@ -27,13 +27,13 @@ pub(super) fn at_once<T>(work: impl Future<Output = T>) -> T {
     }
 }
 
-fn call(operation: &str, body: &impl ToString) -> VerifiedCall {
+fn call(operation: &str, body: &impl ToString) -> AuthenticatedApiCall {
     let mut headers = http::HeaderMap::new();
     headers.insert(
         "x-amz-target",
         format!("TrentService.{operation}").parse().unwrap(),
     );
-    VerifiedCall {
+    AuthenticatedApiCall {
         region: "us-east-1".parse().unwrap(),
         account: Default::default(),
         access_key: String::new(),
@@ -80,7 +80,7 @@ impl TestClient {
     pub(super) fn needs(&self, operation: &str, body: &Value) -> Vec<RequiredPermission> {
         at_once(
             self.service
-                .needs(&call(operation, body), ContextDepth::Keys),
+                .needs(&call(operation, body), RequiredContextLevel::Keys),
         )
         .unwrap()
     }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use quorate_wire::access::RequiredPermission;
+use quorate_wire::call_permissions::RequiredPermission;
 
 use super::client::TestClient;
 use crate::CallingService;

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterEndpoints, ClusterSettings, ClusterStatus, ClusterUpgrades,
+    Cluster, ClusterEndpoints, ClusterSettings, ClusterStatus, ClusterUpgradeHistory,
     PendingClusterChanges,
 };
 use quorate_rds::clusters::transitions;
-use quorate_rds::decide::upgrade::default_group;
-use quorate_rds::model::ClientAccess;
-use quorate_rds::model::{DesiredState, Instance, Tag, id_of_cluster};
+use quorate_rds::decide::major_upgrade::default_group;
+use quorate_rds::model::ClientAccessLevel;
+use quorate_rds::model::{DesiredInstanceState, Instance, Tag, id_of_cluster};
 use quorate_rds::offerings::{AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, EngineProgram};
 
 use crate::clusters::cluster::xml;
@@ -23,8 +23,8 @@ use crate::instance::{iam_auth, time_windows, validation};
 use crate::master_secret::NewMasterSecret;
 use crate::request_params::AURORA_CLUSTERS;
 use crate::{
-    RdsError, Reply, RequestContext, Result, identifier, ports, restore_upgrade, stored_options,
-    subnet_group,
+    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, restore_upgrade,
+    stored_options, subnet_group,
 };
 
 /// `CreateDBCluster`.
@@ -62,7 +62,7 @@ pub(crate) async fn insert<F: Future<Output = Result<Txn>>>(
         let group = parameter_group::named(context, &cluster.settings.parameter_group).await?;
         let (_, _, subnets) = subnet_group::find(context, &cluster.settings.subnet_group).await?;
         let txn = transitions::insertion(txn.hold(&group.stored).hold(&subnets), id, cluster);
-        let txn = ports::claim_of_cluster(context, txn, id, cluster).await?;
+        let txn = endpoint_allocation::claim_of_cluster(context, txn, id, cluster).await?;
         context.commit(txn).await?;
         Ok(vec![xml::db_cluster(context, id, cluster)])
     })
@@ -99,7 +99,7 @@ pub(crate) fn intent(
         settings,
         pending: PendingClusterChanges::default(),
         order: None,
-        desired: DesiredState::Running,
+        desired: DesiredInstanceState::Running,
         status: ClusterStatus::Creating,
         status_detail: None,
         endpoints,
@@ -114,13 +114,13 @@ pub(crate) fn intent(
         replicates: None,
         restore: None,
         opened: None,
-        upgrades: ClusterUpgrades::default(),
+        upgrades: ClusterUpgradeHistory::default(),
         credentials_applied: None,
         inherited_password: None,
         unrepeatable_at: None,
         instance_snapshot: None,
         key_lock: None,
-        access: ClientAccess::Open,
+        access: ClientAccessLevel::Open,
         global: None,
         first_resource_id: None,
         members: BTreeMap::new(),

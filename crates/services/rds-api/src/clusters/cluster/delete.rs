@@ -3,7 +3,7 @@
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesiredState};
 use quorate_rds::clusters::transitions;
-use quorate_rds::model::{DesiredState, InstanceStatus, KmsKeyLock};
+use quorate_rds::model::{DesiredInstanceState, InstanceStatus, KmsKeyLock};
 
 use crate::clusters::cluster::{find, xml};
 use crate::clusters::restore::replicas_of;
@@ -67,7 +67,7 @@ pub(crate) fn deleted(
     with_members: bool,
 ) -> Result<Cluster> {
     let mut cluster = stored.record.clone();
-    if cluster.desired == DesiredState::Deleted {
+    if cluster.desired == DesiredInstanceState::Deleted {
         return Err(RdsError::InvalidClusterState(format!(
             "Cluster {} is already being deleted.",
             stored.id
@@ -98,7 +98,7 @@ pub(crate) fn deleted(
             stored.id
         )));
     }
-    cluster.desired = DesiredState::Deleted;
+    cluster.desired = DesiredInstanceState::Deleted;
     cluster.status = ClusterStatus::Deleting;
     cluster.order = None;
     Ok(cluster)

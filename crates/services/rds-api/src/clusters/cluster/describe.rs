@@ -4,11 +4,11 @@ use quorate_base::UnixMillis;
 use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, cluster_named};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
-use crate::backup::InstanceBackupRecords as InstanceBackups;
-use crate::clusters::backup::ClusterBackupRecords;
+use crate::automated_backups::InstanceBackupRecords as InstanceBackups;
+use crate::clusters::backup_records::ClusterBackupRecords;
 use crate::clusters::cluster::{id_of, xml};
 use crate::clusters::multi_az;
 use crate::filter::DescribeFilters;
@@ -34,7 +34,7 @@ struct ClusterView {
 
 /// `DescribeDBClusters`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
-    let page = PageRequest::read(&context.params)?;
+    let page = MarkerPageRequest::read(&context.params)?;
     let filters = DescribeFilters::read(&context.params, &FILTERS)?;
     let mut listed = of_aurora(context).await?;
     listed.extend(of_multi_az(context).await?);

@@ -2,7 +2,7 @@
 //! controller carries out.
 
 use quorate_control::StoredRecord;
-use quorate_rds::clusters::model::{Cluster, ClusterOperation, ClusterStatus};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, QueuedClusterOperation};
 
 use crate::clusters::cluster::find;
 use crate::clusters::cluster::lookup::{change, change_with_view};
@@ -42,7 +42,7 @@ pub(crate) async fn failover(context: &RequestContext<'_>) -> Reply {
             }
             _ => {}
         }
-        cluster.order = Some(ClusterOperation::Failover { to: target.clone() });
+        cluster.order = Some(QueuedClusterOperation::Failover { to: target.clone() });
         cluster.status = ClusterStatus::FailingOver;
         Ok(cluster)
     })

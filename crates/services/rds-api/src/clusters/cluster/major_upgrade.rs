@@ -1,8 +1,8 @@
 //! `ModifyDBCluster` with a major version upgrade: resolves the target version and its parameter groups.
 
 use quorate_control::{StoredRecord, Txn};
-use quorate_rds::clusters::model::{Cluster, ClusterUpgrade};
-use quorate_rds::decide::upgrade::default_group;
+use quorate_rds::clusters::model::{Cluster, ClusterMajorUpgrade};
+use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::MajorUpgrade;
 use quorate_rds::offerings::{family_of, is_of_other_format};
@@ -20,7 +20,7 @@ const MEMBER_GROUP: &str = "DBInstanceParameterGroupName";
 pub(super) async fn requested(
     context: &RequestContext<'_>,
     stored: &StoredRecord<Cluster>,
-) -> Result<Option<(ClusterUpgrade, Txn)>> {
+) -> Result<Option<(ClusterMajorUpgrade, Txn)>> {
     let params = &context.params;
     let settings = &stored.record.settings;
     let engine = &settings.engine;
@@ -75,7 +75,7 @@ pub(super) async fn requested(
     if let Some(own) = &own {
         txn = hold_parameter_group(context, txn, own).await?;
     }
-    let upgrade = ClusterUpgrade {
+    let upgrade = ClusterMajorUpgrade {
         major: MajorUpgrade::new(target.version, target.reported, group.name),
         member_group: own,
         is_of_restore: false,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_control::{EndpointAddress, StoredRecord, Txn, retry};
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, ClusterUpgrade};
+use quorate_rds::clusters::model::{Cluster, ClusterMajorUpgrade, ClusterStatus};
 use quorate_rds::clusters::transitions::{self, writer_endpoint_id};
 use quorate_rds::model::PasswordVerifier;
 use quorate_rds::offerings::{EngineProgram, version_asked};
@@ -16,7 +16,9 @@ use crate::global::require_no_member;
 use crate::instance::{DatabaseInventory, iam_auth, time_windows, validation};
 use crate::master_secret::MasterPasswordChange;
 use crate::request_params::AURORA_CLUSTERS;
-use crate::{RdsError, Reply, RequestContext, Result, identifier, ports, stored_options};
+use crate::{
+    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, stored_options,
+};
 
 /// The parameters of a `ModifyDBCluster` request that can be validated without reading the cluster.
 #[derive(Clone, Default)]
@@ -31,7 +33,7 @@ struct ModifyClusterRequest {
     /// Whether the cluster's installed engine version also substitutes for the requested one, so that only the reported version
     /// changes.
     stands_in: bool,
-    upgrade: Option<ClusterUpgrade>,
+    upgrade: Option<ClusterMajorUpgrade>,
     minor_version: Option<String>,
 }
 
@@ -45,8 +47,11 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
         let cluster = record;
         let present = cluster.endpoints.writer;
         let pending = cluster.pending.endpoint;
-        wanted.endpoint = Some(ports::other_port(context, present, pending, port)?);
-        wanted.other_endpoints = ports::others_of_cluster(context, &id, &cluster, port);
+        wanted.endpoint = Some(endpoint_allocation::other_port(
+            context, present, pending, port,
+        )?);
+        wanted.other_endpoints =
+            endpoint_allocation::others_of_cluster(context, &id, &cluster, port);
     }
     let version = find(context, name).await?.record.settings.engine_version;
     iam_auth::check(context, &version).await?;
@@ -141,7 +146,7 @@ async fn resolve_references(
     if let Some(at) = requested.endpoint {
         let own = writer_endpoint_id(&stored.id);
         let fleet = DatabaseInventory::read(context).await?;
-        txn = ports::claim_other(context, &fleet, txn, &own, at).await?;
+        txn = endpoint_allocation::claim_other(context, &fleet, txn, &own, at).await?;
     }
     Ok(txn)
 }

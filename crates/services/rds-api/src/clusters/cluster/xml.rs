@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
 use quorate_control::StoredRecord;
-use quorate_rds::clusters::model::{Cluster, ClusterSettings, ClusterStatus, ClusterUpgrade};
+use quorate_rds::clusters::model::{Cluster, ClusterMajorUpgrade, ClusterSettings, ClusterStatus};
 use quorate_rds::clusters::transitions::{
     custom_endpoint_id, reader_endpoint_id, writer_endpoint_id,
 };
-use quorate_rds::model::CrossRegionFollower;
+use quorate_rds::model::RemoteFollowerRegistration;
 use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
 
@@ -18,7 +18,7 @@ use crate::instance::xml::HOSTED_ZONE_ID;
 use crate::master_secret::with_secret;
 use crate::parameter_group::member_status;
 use crate::request_params::AURORA_CLUSTERS;
-use crate::roles_and_activity_streams::{self, RoleOwnerKind};
+use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
 use crate::{RequestContext, stored_options};
 
 /// The storage type that AWS omits from responses.
@@ -36,7 +36,7 @@ pub(super) fn db_cluster_among(
     id: &str,
     cluster: &Cluster,
     all: &[StoredRecord<Cluster>],
-    followers: &[StoredRecord<CrossRegionFollower>],
+    followers: &[StoredRecord<RemoteFollowerRegistration>],
 ) -> XmlElement {
     let cluster = &cluster.as_restored();
     let element = XmlElement::new("DBCluster")
@@ -68,7 +68,7 @@ fn with_settings(element: XmlElement, settings: &ClusterSettings) -> XmlElement 
     element
         .with_all(AURORA_CLUSTERS.fields(settings))
         .with_all(roles_and_activity_streams::fields(
-            RoleOwnerKind::Cluster,
+            IamRoleOwnerKind::Cluster,
             &settings.recorded,
         ))
         .with_all(stored_options::lists(
@@ -111,7 +111,7 @@ fn with_replication(
     context: &RequestContext<'_>,
     cluster: &Cluster,
     all: &[StoredRecord<Cluster>],
-    followers: &[StoredRecord<CrossRegionFollower>],
+    followers: &[StoredRecord<RemoteFollowerRegistration>],
 ) -> XmlElement {
     let arn = |name: &str| {
         if name.starts_with("arn:") {
@@ -170,8 +170,8 @@ fn pending_values(cluster: &Cluster) -> Option<XmlElement> {
         .upgrade
         .as_ref()
         .or(cluster.upgrades.present.as_ref());
-    let version =
-        upgrade.map(|ClusterUpgrade { major, .. }| major.reported.as_ref().unwrap_or(&major.to));
+    let version = upgrade
+        .map(|ClusterMajorUpgrade { major, .. }| major.reported.as_ref().unwrap_or(&major.to));
     let version = version.or(pending.minor_version.as_ref());
     let password = pending.master_verifier.as_ref().map(|_| "****");
     (!pending.is_empty() || version.is_some()).then(|| {

@@ -13,7 +13,9 @@ use quorate_wire::query::QueryParams;
 use crate::clusters::cluster;
 use crate::clusters::cluster::lifecycle::require_available;
 use crate::clusters::endpoint::xml;
-use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid, ports, refused};
+use crate::{
+    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, invalid, refused,
+};
 
 /// AWS's quota of custom endpoints per cluster.
 const PER_CLUSTER_MAX: usize = 5;
@@ -58,7 +60,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
             .insert(name.clone(), endpoint.clone());
         let txn = Txn::new().require_absent::<Endpoint>(&custom_endpoint_id(&name));
         let txn = transitions::change_in(txn, &stored, &record);
-        let txn = ports::claim_of_cluster(context, txn, &stored.id, &record).await?;
+        let txn = endpoint_allocation::claim_of_cluster(context, txn, &stored.id, &record).await?;
         context.commit(txn).await?;
         Ok(stored)
     })

@@ -2,7 +2,7 @@
 
 use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::Cluster;
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::clusters::cluster;
@@ -19,7 +19,7 @@ const FILTERS: [&str; 4] = [
 const STATUS: &str = "available";
 
 /// A cluster endpoint, with the attributes that filters match.
-struct EndpointView {
+struct ClusterEndpointView {
     key: String,
     id: Option<String>,
     kind: &'static str,
@@ -30,13 +30,14 @@ struct EndpointView {
 /// `DescribeDBClusterEndpoints`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(params, &FILTERS)?;
     let clusters: Vec<StoredRecord<Cluster>> = match params.text("DBClusterIdentifier") {
         Some(name) => vec![cluster::find(context, name).await?],
         None => context.list().await?,
     };
-    let mut listed: Vec<EndpointView> = clusters.iter().flat_map(|c| all(context, c)).collect();
+    let mut listed: Vec<ClusterEndpointView> =
+        clusters.iter().flat_map(|c| all(context, c)).collect();
     if let Some(name) = params.text("DBClusterEndpointIdentifier") {
         let name = Some(name.to_ascii_lowercase());
         listed.retain(|endpoint| endpoint.id == name);
@@ -60,8 +61,8 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     }))
 }
 
-fn all(context: &RequestContext<'_>, cluster: &StoredRecord<Cluster>) -> Vec<EndpointView> {
-    let built_in = xml::built_in(context, cluster).map(|(kind, fields)| EndpointView {
+fn all(context: &RequestContext<'_>, cluster: &StoredRecord<Cluster>) -> Vec<ClusterEndpointView> {
+    let built_in = xml::built_in(context, cluster).map(|(kind, fields)| ClusterEndpointView {
         key: format!("{}/{kind}", cluster.id),
         id: None,
         kind,
@@ -69,14 +70,14 @@ fn all(context: &RequestContext<'_>, cluster: &StoredRecord<Cluster>) -> Vec<End
         fields,
     });
     let custom = cluster.record.endpoints.custom.iter();
-    let custom = custom.map(|(name, endpoint)| EndpointView {
+    let custom = custom.map(|(name, endpoint)| ClusterEndpointView {
         key: format!("{}/a-{name}", cluster.id),
         id: Some(name.clone()),
         kind: "CUSTOM",
         custom_kind: Some(endpoint.kind.as_str()),
         fields: xml::custom(context, cluster, name, endpoint, STATUS),
     });
-    let mut all: Vec<EndpointView> = built_in.into_iter().chain(custom).collect();
+    let mut all: Vec<ClusterEndpointView> = built_in.into_iter().chain(custom).collect();
     all.sort_by(|a, b| a.key.cmp(&b.key));
     all
 }

@@ -3,13 +3,14 @@
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, retry};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMember, ClusterStatus, MemberDesiredState, MemberNameRecord,
+    Cluster, ClusterMember, ClusterStatus, MemberDesiredState, MemberIdentifierIndex,
     PendingMemberChanges,
 };
 use quorate_rds::clusters::transitions;
-use quorate_rds::decide::upgrade::default_group;
+use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::{
-    Instance, InstanceStatus, MemberState, ParameterApplyState, StoredOptions, id_of_cluster,
+    CopyLifecycleState, EngineParameterStatus, Instance, InstanceStatus, StoredOptions,
+    id_of_cluster,
 };
 use quorate_rds::offerings::{ApiEngine, matches_version};
 use quorate_wire::query::QueryParams;
@@ -21,8 +22,8 @@ use crate::instance::{DatabaseInventory, time_windows, validation};
 use crate::option_group::default_of;
 use crate::request_params::AURORA_INSTANCES;
 use crate::{
-    RdsError, Reply, RequestContext, Result, identifier, invalid, ports, refused, stored_options,
-    subnet_group,
+    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, invalid, refused,
+    stored_options, subnet_group,
 };
 
 /// The most members of a cluster: a writer and fifteen readers.
@@ -61,14 +62,14 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
         check_space(&fleet, &stored, &id)?;
         let mut record = stored.record.clone();
         record.members.insert(id.clone(), member.clone());
-        let name = MemberNameRecord {
+        let name = MemberIdentifierIndex {
             cluster: record.resource_id.clone(),
         };
         let mut txn = transitions::change(&stored, &record)
             .insert(&id, &name)
             .require_absent::<Instance>(&id);
         txn = hold_parameter_group(context, txn, &member.parameter_group).await?;
-        txn = ports::claim_of_cluster(context, txn, &stored.id, &record).await?;
+        txn = endpoint_allocation::claim_of_cluster(context, txn, &stored.id, &record).await?;
         context.commit(txn).await?;
         let fleet = fleet.with_cluster(&stored.id, record);
         lookup::describe(context, &fleet, &stored.id, &id)
@@ -142,14 +143,14 @@ async fn intent(
         order: None,
         status: InstanceStatus::Creating,
         node: None,
-        state: MemberState::Placed,
+        state: CopyLifecycleState::Placed,
         address: None,
         following: None,
         incarnation: 0,
         since: now,
         endpoint: context.reserve_port(settings.port_asked)?,
         tags,
-        parameters_applied: ParameterApplyState::default(),
+        parameters_applied: EngineParameterStatus::default(),
         pause: None,
         draining: None,
         // The fields below are placeholders. They are set from the request later, through the table of request parameters.

@@ -1,7 +1,7 @@
 //! Looks up the cluster's DB instance that a request names, and commits changes to it.
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::clusters::model::{Cluster, ClusterMember, MemberNameRecord};
+use quorate_rds::clusters::model::{Cluster, ClusterMember, MemberIdentifierIndex};
 use quorate_rds::clusters::transitions;
 
 use crate::clusters::member::xml;
@@ -15,7 +15,7 @@ pub(crate) async fn is_member(context: &RequestContext<'_>) -> Result<bool> {
         return Ok(false);
     };
     let known = context
-        .read::<MemberNameRecord>(&id_of(context, name))
+        .read::<MemberIdentifierIndex>(&id_of(context, name))
         .await?;
     Ok(known.is_some())
 }

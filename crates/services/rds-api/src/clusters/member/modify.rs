@@ -1,7 +1,7 @@
 //! `ModifyDBInstance` and `RebootDBInstance` of a member.
 
 use quorate_control::{Txn, retry};
-use quorate_rds::clusters::model::{MemberNameRecord, MemberOperation};
+use quorate_rds::clusters::model::{MemberIdentifierIndex, QueuedMemberOperation};
 use quorate_rds::model::{Instance, InstanceStatus};
 use quorate_rds::offerings::matches_version;
 use quorate_wire::query::QueryParams;
@@ -49,7 +49,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
                 return Err(RdsError::InstanceAlreadyExists);
             }
             txn = txn.require_absent::<Instance>(id);
-            txn = txn.require_absent::<MemberNameRecord>(id);
+            txn = txn.require_absent::<MemberIdentifierIndex>(id);
         }
         pending.apply_now = !pending.is_empty() && (pending.apply_now || apply_now);
         if pending.apply_now && pending.new_id.is_some() {
@@ -85,7 +85,7 @@ pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
             )));
         }
         require_running(found.cluster)?;
-        member.order = Some(MemberOperation::Reboot);
+        member.order = Some(QueuedMemberOperation::Reboot);
         member.status = InstanceStatus::Rebooting;
         Ok(())
     })

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::clusters::model::MemberNameRecord;
+use quorate_rds::clusters::model::MemberIdentifierIndex;
 use quorate_rds::model::{
-    Instance, InstanceOperation, InstanceSettings, InstanceStatus, InstanceTopology, MemberState,
-    MultiAzClusterInstance, MultiAzClusterState, PendingChanges, TopologyRole, cluster_named,
+    CopyLifecycleState, Instance, InstanceSettings, InstanceStatus, InstanceTopology,
+    MultiAzClusterInstance, MultiAzClusterState, PendingChanges, QueuedInstanceOperation,
+    TopologyRole, cluster_named,
 };
 use quorate_wire::xml::XmlElement;
 
@@ -29,7 +30,7 @@ pub(crate) fn form(
         let id = loop {
             // Skip names in use: an earlier cluster of this name may have kept its instances' names when it was renamed.
             match names.next() {
-                Some(name) if view.read::<MemberNameRecord>(&name)?.is_some() => {}
+                Some(name) if view.read::<MemberIdentifierIndex>(&name)?.is_some() => {}
                 Some(name) => break name,
                 None => return Err(RdsError::InstanceAlreadyExists),
             }
@@ -59,7 +60,7 @@ pub(crate) fn claim_names(
 ) -> Txn {
     let txn = txn.require_absent::<quorate_rds::clusters::model::Cluster>(cluster);
     form.instances.values().fold(txn, |txn, its| {
-        let name = MemberNameRecord {
+        let name = MemberIdentifierIndex {
             cluster: resource_id.to_owned(),
         };
         txn.require_absent::<Instance>(&its.id)
@@ -68,7 +69,7 @@ pub(crate) fn claim_names(
 }
 
 /// A DB instance of a Multi-AZ DB cluster, viewed as a standalone instance for describing it.
-pub(crate) struct MultiAzInstanceView<'f> {
+pub(crate) struct MultiAzClusterMemberView<'f> {
     /// The cluster's identifier.
     pub(crate) cluster: &'f str,
     /// The `DBInstanceIdentifier` of this member of the Multi-AZ DB cluster.
@@ -77,7 +78,7 @@ pub(crate) struct MultiAzInstanceView<'f> {
 }
 
 /// The DB instances of a Multi-AZ DB cluster that have been assigned a node.
-pub(crate) fn as_instances(stored: &StoredRecord<Instance>) -> Vec<MultiAzInstanceView<'_>> {
+pub(crate) fn as_instances(stored: &StoredRecord<Instance>) -> Vec<MultiAzClusterMemberView<'_>> {
     let (Some(form), Some(cluster)) = (&stored.record.cluster, cluster_named(&stored.id)) else {
         return Vec::new();
     };
@@ -87,12 +88,12 @@ pub(crate) fn as_instances(stored: &StoredRecord<Instance>) -> Vec<MultiAzInstan
         let record = &stored.record;
         let member = topology.members.get(node)?;
         let is_writer = topology.role_of(node) == Some(TopologyRole::Primary);
-        let runs = member.state == MemberState::Running && topology.serving.is_some();
+        let runs = member.state == CopyLifecycleState::Running && topology.serving.is_some();
         let status = match record.status {
             InstanceStatus::Available if !runs && !is_writer => InstanceStatus::Creating,
             status => status,
         };
-        Some(MultiAzInstanceView {
+        Some(MultiAzClusterMemberView {
             cluster,
             id: &its.id,
             record: Instance {
@@ -160,7 +161,7 @@ async fn restart(context: &RequestContext<'_>, id: &str) -> Result<Vec<XmlElemen
     if let Some(form) = &mut record.cluster {
         let zone = form.zone_of(id).cloned();
         if zone == writer {
-            record.order = Some(InstanceOperation::Reboot);
+            record.order = Some(QueuedInstanceOperation::Reboot);
             record.status = InstanceStatus::Rebooting;
         } else {
             form.restart = zone;

@@ -3,7 +3,7 @@
 use quorate_base::ZoneName;
 use quorate_control::StoredRecord;
 use quorate_rds::model::{
-    Instance, InstanceOperation, InstanceStatus, Snapshot, id_of_cluster, reword_for_cluster,
+    Instance, InstanceStatus, QueuedInstanceOperation, Snapshot, id_of_cluster, reword_for_cluster,
 };
 use quorate_rds::offerings::ApiEngine;
 use quorate_wire::query::{QueryForm, QueryParams};
@@ -204,7 +204,7 @@ async fn fail_over(context: &RequestContext<'_>) -> Reply {
             }
             form.next_writer = zone;
         }
-        record.order = Some(InstanceOperation::RebootWithFailover);
+        record.order = Some(QueuedInstanceOperation::RebootWithFailover);
         record.status = InstanceStatus::Rebooting;
         Ok(record)
     })

@@ -2,8 +2,8 @@
 
 use quorate_rds::clusters::transitions::{reader_endpoint_id, writer_endpoint_id};
 use quorate_rds::model::{
-    Instance, InstanceOperation, InstanceSettings, InstanceStatus, MultiAzClusterState, Snapshot,
-    TopologyRole, cluster_named, reported_name,
+    Instance, InstanceSettings, InstanceStatus, MultiAzClusterState, QueuedInstanceOperation,
+    Snapshot, TopologyRole, cluster_named, reported_name,
 };
 use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
@@ -15,7 +15,7 @@ use crate::instance::xml::HOSTED_ZONE_ID;
 use crate::master_secret::with_secret;
 use crate::parameter_group::instance_status;
 use crate::request_params::MULTI_AZ_CLUSTERS;
-use crate::roles_and_activity_streams::{self, RoleOwnerKind};
+use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
 use crate::snapshot::snapshot_fields;
 use crate::{RequestContext, stored_options};
 
@@ -30,7 +30,7 @@ pub(crate) fn db_cluster(
     instance: &Instance,
 ) -> XmlElement {
     let name = reported_name(id);
-    let fails_over = instance.order == Some(InstanceOperation::RebootWithFailover);
+    let fails_over = instance.order == Some(QueuedInstanceOperation::RebootWithFailover);
     let status = if fails_over || instance.topology.failover.is_some() {
         "failing-over"
     } else {
@@ -69,7 +69,7 @@ fn with_settings(
     element
         .with_all(MULTI_AZ_CLUSTERS.fields(settings))
         .with_all(roles_and_activity_streams::fields(
-            RoleOwnerKind::Cluster,
+            IamRoleOwnerKind::Cluster,
             &settings.recorded,
         ))
         .with_all(stored_options::lists(

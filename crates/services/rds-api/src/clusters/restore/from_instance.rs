@@ -3,7 +3,7 @@
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 use quorate_rds::clusters::model::{
-    CREDENTIALS_OF_SOURCE, Cluster, ClusterSettings, ReplicationSource,
+    CREDENTIALS_OF_SOURCE, Cluster, ClusterSettings, ReplicaClusterSource,
 };
 use quorate_rds::model::{InstanceSettings, Snapshot, StoredOptions, Tag, resource_id};
 use quorate_rds::offerings::{ApiEngine, EngineProgram, matches_version, program_version};
@@ -83,7 +83,7 @@ pub(super) async fn create_replica(
     cluster.instance_snapshot = Some(seed_id.clone());
     cluster.credentials_applied = Some(CREDENTIALS_OF_SOURCE.to_owned());
     cluster.inherit_password(source.settings.master_verifier.clone());
-    cluster.replicates = Some(ReplicationSource {
+    cluster.replicates = Some(ReplicaClusterSource {
         id: arn.to_owned(),
         resource_id: source.resource_id.clone(),
         promoted: false,

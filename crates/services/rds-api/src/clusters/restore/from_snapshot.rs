@@ -2,7 +2,7 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
-use quorate_rds::clusters::model::{Cluster, ClusterRestore, RestoreSource};
+use quorate_rds::clusters::model::{Cluster, ClusterRestore, ClusterRestoreSource};
 
 use crate::clusters::cluster::create::insert;
 use crate::clusters::restore::{from_instance, settings};
@@ -35,7 +35,7 @@ pub(crate) async fn restore_from_snapshot(context: &RequestContext<'_>) -> Reply
         page_bytes: shape.page_bytes,
         pages_per_group: shape.pages_per_group,
         holds_files: stored.record.holds_files,
-        from: RestoreSource::Snapshot {
+        from: ClusterRestoreSource::Snapshot {
             id: stored.id.clone(),
             image,
         },

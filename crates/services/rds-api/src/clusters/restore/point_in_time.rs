@@ -4,14 +4,14 @@
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterBackup, ClusterRestore, ClusterSettings, ClusterStatus, RestoreSource,
-    VolumeRecord,
+    Cluster, ClusterContinuousBackup, ClusterRestore, ClusterRestoreSource, ClusterSettings,
+    ClusterStatus, VolumeRecord,
 };
 use quorate_rds::clusters::transitions;
-use quorate_rds::model::DesiredState;
+use quorate_rds::model::DesiredInstanceState;
 use quorate_rds::offerings::is_of_other_format;
 
-use crate::clusters::backup::ClusterBackupRecords;
+use crate::clusters::backup_records::ClusterBackupRecords;
 use crate::clusters::cluster;
 use crate::clusters::cluster::create::insert;
 use crate::clusters::restore::settings;
@@ -56,7 +56,7 @@ pub(crate) async fn restore_to_point_in_time(context: &RequestContext<'_>) -> Re
                 let now = same(context, &stored).await?;
                 of_archive(context, &now, to).await?;
                 let backup = context
-                    .read::<ClusterBackup>(&now.record.resource_id)
+                    .read::<ClusterContinuousBackup>(&now.record.resource_id)
                     .await?;
                 let backup = backup.ok_or_else(|| not_readable(&now))?;
                 Ok(Txn::new().hold(&backup).require(&now))
@@ -115,7 +115,7 @@ pub(crate) async fn of_volume(
         .await?
         .ok_or_else(|| not_readable(stored))?;
     Ok(ClusterRestore {
-        from: RestoreSource::Cluster {
+        from: ClusterRestoreSource::Cluster {
             id: stored.id.clone(),
             resource_id: stored.record.resource_id.clone(),
             shares_pages,
@@ -200,7 +200,7 @@ async fn source(context: &RequestContext<'_>) -> Result<StoredRecord<Cluster>> {
 
 pub(super) fn require_readable(stored: &StoredRecord<Cluster>) -> Result<()> {
     let cluster = &stored.record;
-    if cluster.desired == DesiredState::Deleted
+    if cluster.desired == DesiredInstanceState::Deleted
         || cluster.restore.is_some()
         || cluster.instance_snapshot.is_some()
     {

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterRestore, ClusterStatus, CrossRegionClusterSource, ReplicationSource,
-    RestoreSource, VolumeRecord,
+    Cluster, ClusterRestore, ClusterRestoreSource, ClusterStatus, CrossRegionClusterSource,
+    ReplicaClusterSource, VolumeRecord,
 };
-use quorate_rds::cross_region::RemoteLookupRequest;
-use quorate_rds::model::{CrossRegionFollower, Instance, SourceRegionContact, Tag};
+use quorate_rds::cross_region::CrossRegionLookupRequest;
+use quorate_rds::model::{Instance, RemoteFollowerRegistration, SourceRegionContact, Tag};
 use quorate_rds::offerings::PasswordVerifier;
 
 use crate::clusters::cluster::create::{insert, intent};
@@ -51,7 +51,7 @@ pub(crate) async fn create_replica(context: &RequestContext<'_>, source: &str) -
     let restore = of_volume(context, &stored, true).await?;
     let cluster = Cluster {
         clone_group: Some(stored.record.group_of_clones()),
-        replicates: Some(ReplicationSource {
+        replicates: Some(ReplicaClusterSource {
             id: stored.id.clone(),
             resource_id: stored.record.resource_id.clone(),
             promoted: false,
@@ -78,7 +78,7 @@ pub(crate) async fn cross_region_replica(
     far: CrossRegionResource,
 ) -> Result<(Cluster, CrossRegionClusterSource)> {
     let found: Option<(Cluster, VolumeRecord)> =
-        far.find(context, RemoteLookupRequest::Cluster).await?;
+        far.find(context, CrossRegionLookupRequest::Cluster).await?;
     let (source, volume) = found.ok_or_else(|| RdsError::ClusterNotFound(arn.to_owned()))?;
     let is_available = matches!(
         source.status,
@@ -96,13 +96,13 @@ pub(crate) async fn cross_region_replica(
         settings::settings(context, &source.settings).await?,
         tags,
     )?;
-    cluster.replicates = Some(ReplicationSource {
+    cluster.replicates = Some(ReplicaClusterSource {
         id: arn.to_owned(),
         resource_id: source.resource_id.clone(),
         promoted: false,
     });
     cluster.restore = Some(ClusterRestore {
-        from: RestoreSource::Snapshot {
+        from: ClusterRestoreSource::Snapshot {
             id: CrossRegionClusterSource::seed(&cluster.resource_id),
             image: None,
         },
@@ -185,7 +185,7 @@ fn promoted(
 pub(crate) fn replicas_of<'c>(
     cluster: &'c Cluster,
     all: &'c [StoredRecord<Cluster>],
-    followers: &'c [StoredRecord<CrossRegionFollower>],
+    followers: &'c [StoredRecord<RemoteFollowerRegistration>],
 ) -> impl Iterator<Item = &'c str> {
     let follows = |other: &&StoredRecord<Cluster>| {
         let source = other.record.replicates.as_ref();

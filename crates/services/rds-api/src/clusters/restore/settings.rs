@@ -1,7 +1,7 @@
 //! Builds the settings of a restored Aurora cluster: those of its source, overridden by the request.
 
 use quorate_rds::clusters::model::{
-    Cluster, ClusterRestore, ClusterSettings, ClusterUpgrade, ClusterUpgrades,
+    Cluster, ClusterMajorUpgrade, ClusterRestore, ClusterSettings, ClusterUpgradeHistory,
 };
 use quorate_rds::model::{MajorUpgrade, Tag};
 use quorate_rds::offerings::{is_minor_upgrade, matches_version, version_asked};
@@ -52,9 +52,9 @@ pub(super) async fn upgraded_settings(
     context: &RequestContext<'_>,
     source: &ClusterSettings,
     requested: Option<&str>,
-) -> Result<(ClusterSettings, ClusterUpgrades)> {
+) -> Result<(ClusterSettings, ClusterUpgradeHistory)> {
     let from = (source.engine_version.as_str(), source.reported_version());
-    let mut upgrades = ClusterUpgrades::default();
+    let mut upgrades = ClusterUpgradeHistory::default();
     let Some(later) = later_version(context, &source.engine, from, requested).await? else {
         return Ok((settings(context, source).await?, upgrades));
     };
@@ -72,7 +72,7 @@ pub(super) async fn upgraded_settings(
             later.version_asked,
             settings.parameter_group.clone(),
         );
-        upgrades.present = Some(ClusterUpgrade {
+        upgrades.present = Some(ClusterMajorUpgrade {
             major,
             member_group: None,
             is_of_restore: true,

@@ -4,7 +4,7 @@
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::ClusterSnapshot;
-use quorate_rds::cross_region::{RemoteLookupRequest, pending_cluster_copy};
+use quorate_rds::cross_region::{CrossRegionLookupRequest, pending_cluster_copy};
 use quorate_rds::events::snapshot_event;
 use quorate_rds::model::{EventCategory, SnapshotStatus};
 
@@ -81,7 +81,7 @@ async fn original(context: &RequestContext<'_>, name: &str) -> Result<(ClusterSn
         ));
     };
     let found = far
-        .find(context, RemoteLookupRequest::ClusterSnapshot)
+        .find(context, CrossRegionLookupRequest::ClusterSnapshot)
         .await?;
     let record = found.ok_or_else(|| RdsError::ClusterSnapshotNotFound(name.to_owned()))?;
     let stored = StoredRecord {

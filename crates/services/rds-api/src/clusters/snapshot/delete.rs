@@ -2,7 +2,7 @@
 
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus};
-use quorate_rds::model::{DesiredState, SnapshotStatus};
+use quorate_rds::model::{DesiredInstanceState, SnapshotStatus};
 
 use crate::clusters::snapshot::lookup::{find, require_available};
 use crate::clusters::snapshot::xml;
@@ -42,7 +42,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
 /// Whether this cluster is currently being restored from the given snapshot.
 fn reads(cluster: &StoredRecord<Cluster>, snapshot: &str) -> bool {
     let restore = cluster.record.restore.as_ref();
-    cluster.record.desired == DesiredState::Running
+    cluster.record.desired == DesiredInstanceState::Running
         && cluster.record.status != ClusterStatus::IncompatibleRestore
         && restore.and_then(|r| r.source_snapshot()) == Some(snapshot)
 }

@@ -3,7 +3,7 @@
 use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::ClusterSnapshot;
 use quorate_rds::model::{Snapshot, cluster_named, reported_name};
-use quorate_wire::page::PageRequest;
+use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryParams;
 use quorate_wire::xml::XmlElement;
 
@@ -40,7 +40,7 @@ pub(crate) fn check_type<'a>(params: &QueryParams<'a>) -> Result<Option<&'a str>
 /// `DescribeDBClusterSnapshots`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let page = PageRequest::read(params)?;
+    let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(params, &FILTERS)?;
     let kind = check_type(params)?;
     let of_cluster = params.text("DBClusterIdentifier");
@@ -73,7 +73,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
 }
 
 /// A snapshot as the API shows it, with the attributes that filters match.
-struct SnapshotView {
+struct ClusterSnapshotView {
     id: String,
     cluster: String,
     cluster_resource_id: String,
@@ -82,11 +82,11 @@ struct SnapshotView {
     element: XmlElement,
 }
 
-async fn all(context: &RequestContext<'_>) -> Result<Vec<SnapshotView>> {
+async fn all(context: &RequestContext<'_>) -> Result<Vec<ClusterSnapshotView>> {
     let of_aurora: Vec<StoredRecord<ClusterSnapshot>> = context.list().await?;
     let of_aurora = of_aurora
         .into_iter()
-        .map(|StoredRecord { id, record, .. }| SnapshotView {
+        .map(|StoredRecord { id, record, .. }| ClusterSnapshotView {
             element: xml::snapshot(context, &id, &record),
             kind: record.kind(),
             cluster: record.cluster,
@@ -98,7 +98,7 @@ async fn all(context: &RequestContext<'_>) -> Result<Vec<SnapshotView>> {
     let of_multi_az = of_multi_az
         .into_iter()
         .filter_map(|StoredRecord { id, record, .. }| {
-            Some(SnapshotView {
+            Some(ClusterSnapshotView {
                 element: multi_az::snapshot(context, &id, &record),
                 kind: record.kind(),
                 cluster: reported_name(&record.instance).to_owned(),
@@ -107,7 +107,7 @@ async fn all(context: &RequestContext<'_>) -> Result<Vec<SnapshotView>> {
                 id: cluster_named(&id)?.to_owned(),
             })
         });
-    let mut all: Vec<SnapshotView> = of_aurora.chain(of_multi_az).collect();
+    let mut all: Vec<ClusterSnapshotView> = of_aurora.chain(of_multi_az).collect();
     all.sort_by(|a, b| a.id.cmp(&b.id));
     Ok(all)
 }

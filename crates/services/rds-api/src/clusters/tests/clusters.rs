@@ -2,7 +2,7 @@
 
 use quorate_control::Endpoint;
 use quorate_rds::clusters::model::ClusterStatus;
-use quorate_rds::model::{DesiredState, HostEngineList};
+use quorate_rds::model::{DesiredInstanceState, HostEngineList};
 
 use super::fixture::CREATE;
 use crate::tests::fixture::ApiFixture;
@@ -27,7 +27,7 @@ async fn creation_writes_an_intent_and_two_endpoints_together() {
     assert!(!format!("{answer:?}").contains("secret99"));
 
     let cluster = world.cluster("orders").await.record;
-    assert_eq!(cluster.desired, DesiredState::Running);
+    assert_eq!(cluster.desired, DesiredInstanceState::Running);
     assert_eq!(
         cluster.settings.parameter_group,
         "default.aurora-postgresql15"
@@ -183,7 +183,7 @@ async fn a_cluster_is_deleted_when_nothing_stands_against_it() {
     let cluster = world.cluster("one").await.record;
     assert_eq!(
         (cluster.desired, cluster.status),
-        (DesiredState::Deleted, ClusterStatus::Deleting)
+        (DesiredInstanceState::Deleted, ClusterStatus::Deleting)
     );
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_control::Endpoint;
 use quorate_engines::logs::EngineLogKind;
-use quorate_rds::clusters::model::{ClusterStatus, MemberDesiredState, MemberNameRecord};
+use quorate_rds::clusters::model::{ClusterStatus, MemberDesiredState, MemberIdentifierIndex};
 
 use super::fixture::MEMBER;
 use crate::tests::fixture::{self, ApiFixture};
@@ -35,7 +35,10 @@ async fn a_member_is_written_with_its_name_and_endpoint_and_shown_with_its_clust
         Some("default:aurora-postgresql-15")
     );
     let catalog = &world.catalog;
-    let name = catalog.read::<MemberNameRecord>("orders-1").await.unwrap();
+    let name = catalog
+        .read::<MemberIdentifierIndex>("orders-1")
+        .await
+        .unwrap();
     let cluster = world.cluster("orders").await.record;
     assert_eq!(name.unwrap().record.cluster, cluster.resource_id);
     let endpoint = catalog.read::<Endpoint>("rds:orders-1").await.unwrap();

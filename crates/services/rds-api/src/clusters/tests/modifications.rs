@@ -1,7 +1,7 @@
 //! Tests of modifying, rebooting, failing over, stopping and starting clusters and their members.
 
-use quorate_rds::clusters::model::{ClusterOperation, ClusterStatus, MemberOperation};
-use quorate_rds::model::{DesiredState, InstanceStatus, MemberState};
+use quorate_rds::clusters::model::{ClusterStatus, QueuedClusterOperation, QueuedMemberOperation};
+use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, InstanceStatus};
 
 use super::fixture::CREATE;
 use crate::tests::fixture::ApiFixture;
@@ -109,7 +109,7 @@ async fn a_failover_is_ordered_when_there_is_somebody_to_go_to() {
     assert_eq!(answer.text("DBCluster/Status"), Some("failing-over"));
     let to = Some("b".to_owned());
     let order = world.cluster("one").await.record.order;
-    assert_eq!(order, Some(ClusterOperation::Failover { to }));
+    assert_eq!(order, Some(QueuedClusterOperation::Failover { to }));
     let (_, code, _) = world.refused(call).await;
     assert_eq!(code, "InvalidDBClusterStateFault", "one at a time");
 
@@ -117,7 +117,7 @@ async fn a_failover_is_ordered_when_there_is_somebody_to_go_to() {
         .change_cluster("one", |cluster| {
             cluster.status = ClusterStatus::Available;
             cluster.order = None;
-            cluster.members.get_mut("b").unwrap().state = MemberState::Building;
+            cluster.members.get_mut("b").unwrap().state = CopyLifecycleState::Building;
         })
         .await;
     let (_, code, _) = world.refused(call).await;
@@ -136,7 +136,7 @@ async fn a_cluster_is_stopped_and_started_with_its_members() {
     assert_eq!(
         (cluster.desired, cluster.status, cluster.members["b"].status),
         (
-            DesiredState::Stopped,
+            DesiredInstanceState::Stopped,
             ClusterStatus::Stopping,
             InstanceStatus::Stopping
         )
@@ -157,7 +157,7 @@ async fn a_cluster_is_stopped_and_started_with_its_members() {
     let cluster = world.cluster("one").await.record;
     assert_eq!(
         (cluster.desired, cluster.members["a"].status),
-        (DesiredState::Running, InstanceStatus::Starting)
+        (DesiredInstanceState::Running, InstanceStatus::Starting)
     );
 }
 
@@ -178,7 +178,7 @@ async fn members_reboot_one_by_one_and_never_with_failover() {
         Some("rebooting")
     );
     let member = world.cluster("one").await.record.members["a"].clone();
-    assert_eq!(member.order, Some(MemberOperation::Reboot));
+    assert_eq!(member.order, Some(QueuedMemberOperation::Reboot));
     let (_, code, _) = world.refused(call).await;
     assert_eq!(code, "InvalidDBInstanceState");
 }

@@ -2,9 +2,11 @@
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::Endpoint;
-use quorate_rds::clusters::model::MemberNameRecord;
-use quorate_rds::clusters::multi_az::endpoints;
-use quorate_rds::model::{Instance, InstanceOperation, InstanceStatus, MemberState, id_of_cluster};
+use quorate_rds::clusters::model::MemberIdentifierIndex;
+use quorate_rds::clusters::multi_az_endpoints::endpoints;
+use quorate_rds::model::{
+    CopyLifecycleState, Instance, InstanceStatus, QueuedInstanceOperation, id_of_cluster,
+};
 
 use crate::tests::fixture::ApiFixture;
 
@@ -25,7 +27,7 @@ fn place(instance: &mut Instance) {
     topology.serving = Some(Epoch::FIRST);
     for (port, letter) in (20_001..).zip(['a', 'b', 'c']) {
         topology.place(&node(letter), UnixMillis(0));
-        topology.set_state(&node(letter), MemberState::Running, UnixMillis(0));
+        topology.set_state(&node(letter), CopyLifecycleState::Running, UnixMillis(0));
         topology.set_address(&node(letter), ([127, 0, 0, 1], port).into());
     }
     instance.status = InstanceStatus::Available;
@@ -69,7 +71,7 @@ async fn a_cluster_comes_with_its_instances_endpoints_and_names() {
         assert!(
             world
                 .catalog
-                .read::<MemberNameRecord>(name)
+                .read::<MemberIdentifierIndex>(name)
                 .await
                 .unwrap()
                 .is_some()
@@ -134,7 +136,7 @@ async fn endpoints_lead_to_the_writer_the_readers_and_each_instance() {
     for letter in ['b', 'c'] {
         instance
             .topology
-            .set_state(&node(letter), MemberState::Building, UnixMillis(1));
+            .set_state(&node(letter), CopyLifecycleState::Building, UnixMillis(1));
     }
     assert_eq!(
         ports(&instance, "rds-cluster-ro:trio"),
@@ -155,7 +157,10 @@ async fn a_failover_may_name_a_reader_and_instances_may_only_restart() {
     let answer = world.ok(&format!("{failover}trio-instance-3")).await;
     assert_eq!(answer.text("DBCluster/Status"), Some("failing-over"));
     let record = world.instance(&id).await;
-    assert_eq!(record.order, Some(InstanceOperation::RebootWithFailover));
+    assert_eq!(
+        record.order,
+        Some(QueuedInstanceOperation::RebootWithFailover)
+    );
     assert_eq!(record.cluster.unwrap().next_writer, Some(node('c').zone()));
 
     let replica = "Action=CreateDBInstanceReadReplica&Version=2014-10-31&SourceDBClusterIdentifier=trio\

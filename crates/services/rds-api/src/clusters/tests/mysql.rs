@@ -2,7 +2,7 @@
 
 use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn};
 use quorate_rds::clusters::model::ClusterStatus;
-use quorate_rds::model::{EngineVersion, HostEngineList};
+use quorate_rds::model::{HostEngineList, InstalledEngineVersion};
 
 use crate::tests::fixture::ApiFixture;
 
@@ -17,7 +17,7 @@ async fn install(world: &ApiFixture, engine: &str, version: &str, hosts: usize) 
     let all = world.catalog.list::<HostEngineList>().await.unwrap();
     for stored in all.into_iter().take(hosts) {
         let mut host = stored.record.clone();
-        host.engines.push(EngineVersion {
+        host.engines.push(InstalledEngineVersion {
             engine: engine.into(),
             version: version.into(),
         });

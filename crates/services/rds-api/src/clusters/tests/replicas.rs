@@ -1,6 +1,6 @@
 //! Tests of the API for Aurora replica clusters: creation, description, refused operations and promotion.
 
-use quorate_rds::clusters::model::{ClusterStatus, RestoreSource};
+use quorate_rds::clusters::model::{ClusterRestoreSource, ClusterStatus};
 
 use crate::tests::fixture::ApiFixture;
 
@@ -31,7 +31,7 @@ async fn a_replica_begins_as_a_clone_and_both_clusters_report_it() {
     );
     let from = replica.restore.unwrap().from;
     assert!(
-        matches!(&from, RestoreSource::Cluster { resource_id, shares_pages: true, .. } if *resource_id == source.resource_id)
+        matches!(&from, ClusterRestoreSource::Cluster { resource_id, shares_pages: true, .. } if *resource_id == source.resource_id)
     );
     let answer = world
         .ok("Action=DescribeDBClusters&DBClusterIdentifier=one")

@@ -3,10 +3,10 @@
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterBackup, ClusterSnapshot, ClusterStatus, LogChain, LogRun, RestoreSource,
-    SnapshotImage,
+    Cluster, ClusterContinuousBackup, ClusterRestoreSource, ClusterSnapshot, ClusterStatus,
+    SnapshotArchiveLayout, VolumeLogChain, VolumeLogFileSeries,
 };
-use quorate_rds::model::{DesiredState, SnapshotStatus, Tag};
+use quorate_rds::model::{DesiredInstanceState, SnapshotStatus, Tag};
 use quorate_volume::protocol::Lsn;
 
 use crate::tests::fixture::ApiFixture;
@@ -27,7 +27,7 @@ impl ApiFixture {
     async fn taken(&self, id: &str) {
         let change = |snapshot: &mut ClusterSnapshot| {
             snapshot.status = SnapshotStatus::Available;
-            snapshot.image = Some(SnapshotImage {
+            snapshot.image = Some(SnapshotArchiveLayout {
                 folder: snapshot.folder(),
                 manifest: format!("{}/1/manifest.json", snapshot.folder()),
                 page_bytes: 8_192,
@@ -261,7 +261,7 @@ async fn the_latest_point_is_a_copy_of_the_volume() {
         .ok(&format!("{LATEST}two&RestoreType=copy-on-write"))
         .await;
     let restore = world.cluster("two").await.record.restore.unwrap();
-    let from = |shares_pages| RestoreSource::Cluster {
+    let from = |shares_pages| ClusterRestoreSource::Cluster {
         id: "one".into(),
         resource_id: source.resource_id.clone(),
         shares_pages,
@@ -320,12 +320,12 @@ async fn a_final_snapshot_is_written_with_the_deletion() {
     assert_eq!(code, "InvalidParameterValue");
     assert_eq!(
         world.cluster("one").await.record.desired,
-        DesiredState::Running
+        DesiredInstanceState::Running
     );
     world.ok(&format!("{delete}last")).await;
     assert_eq!(
         world.cluster("one").await.record.desired,
-        DesiredState::Deleted
+        DesiredInstanceState::Deleted
     );
     let last = world.snapshot("last").await.record;
     assert!(last.is_final && last.status == SnapshotStatus::Creating);
@@ -338,21 +338,21 @@ async fn a_final_snapshot_is_written_with_the_deletion() {
 async fn with_backups(world: &ApiFixture) -> UnixMillis {
     let cluster = world.cluster("one").await.record;
     let now = UnixMillis::now();
-    let run = LogRun {
+    let run = VolumeLogFileSeries {
         folder: "log".into(),
         after: Lsn(10),
         end: Lsn(90),
         files: 3,
     };
-    let backup = ClusterBackup {
-        chains: vec![LogChain {
+    let backup = ClusterContinuousBackup {
+        chains: vec![VolumeLogChain {
             since: UnixMillis(now.0 - 3_700_000),
             until: now,
             groups: 2,
             runs: vec![run],
             ended: None,
         }],
-        ..ClusterBackup::default()
+        ..ClusterContinuousBackup::default()
     };
     let base = ClusterSnapshot {
         automated: true,
@@ -363,7 +363,7 @@ async fn with_backups(world: &ApiFixture) -> UnixMillis {
             .await
             .record
             .image
-            .map(|image| SnapshotImage {
+            .map(|image| SnapshotArchiveLayout {
                 lsn: Some(Lsn(20)),
                 complete_at: Some(UnixMillis(now.0 - 3_600_000)),
                 ..image
@@ -400,7 +400,7 @@ async fn a_point_in_time_within_the_backups_is_restored_and_others_are_refused()
     world.ok(&at(latest.0 - 60_000, "two")).await;
     let restore = world.cluster("two").await.record.restore.unwrap();
     assert_eq!((restore.page_bytes, restore.pages_per_group), (8_192, 64));
-    let RestoreSource::Time {
+    let ClusterRestoreSource::Time {
         base,
         runs,
         to,

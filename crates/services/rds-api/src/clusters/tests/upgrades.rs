@@ -1,6 +1,6 @@
 //! Tests of clusters' version upgrades.
 
-use quorate_rds::clusters::model::{ClusterStatus, ReplicationSource};
+use quorate_rds::clusters::model::{ClusterStatus, ReplicaClusterSource};
 
 use crate::tests::fixture::ApiFixture;
 
@@ -67,7 +67,7 @@ async fn clusters_that_follow_or_have_no_engine_keep_their_version() {
     let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     let upgrade = format!("{MODIFY}{ALLOW}");
-    let source = ReplicationSource {
+    let source = ReplicaClusterSource {
         id: "two".into(),
         resource_id: "cluster-TWO".into(),
         promoted: false,

@@ -1,7 +1,7 @@
 //! Deletions with a final snapshot, from the API call through the controller's step.
 
 use quorate_rds::controller::plan_instance;
-use quorate_rds::model::{DesiredState, InstanceStatus, Snapshot, SnapshotStatus};
+use quorate_rds::model::{DesiredInstanceState, InstanceStatus, Snapshot, SnapshotStatus};
 
 use super::poll;
 use crate::tests::fixture::ApiFixture as Region;
@@ -11,12 +11,12 @@ async fn an_instance_goes_with_its_last_snapshot_and_stays_without_it() {
     for (taken, desired, view) in [
         (
             SnapshotStatus::Available,
-            DesiredState::Deleted,
+            DesiredInstanceState::Deleted,
             InstanceStatus::Deleting,
         ),
         (
             SnapshotStatus::Failed,
-            DesiredState::Running,
+            DesiredInstanceState::Running,
             InstanceStatus::Available,
         ),
     ] {

@@ -3,17 +3,17 @@
 use std::net::SocketAddr;
 
 use quorate_base::{NodeId, UnixMillis};
+use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::decide::member::{
-    LogLineage, MemberStep, MemberStepInputs, ObservedDataState, ObservedEngineState,
+    FollowedPrimaryId, MemberStep, MemberStepInputs, ObservedDataState, ObservedEngineState,
     UpstreamPrimary, decide_member,
 };
 use quorate_rds::decide::rolling_restart::{RollingRestartStep, decide_standby_renewal};
-use quorate_rds::decide::upgrade::can_follow;
+use quorate_rds::desired_parameters::DesiredParameters;
 use quorate_rds::model::{
-    DesiredState, Instance, InstanceOperation, MajorUpgrade, MemberState, SnapshotStatus,
-    TopologyRole, UpgradeStage,
+    CopyLifecycleState, DesiredInstanceState, Instance, MajorUpgrade, MajorUpgradeStage,
+    QueuedInstanceOperation, SnapshotStatus, TopologyRole,
 };
-use quorate_rds::parameters::DesiredParameters;
 
 /// No engine starts with this class.
 pub(super) const BAD_CLASS: &str = "db.t3.small";
@@ -53,8 +53,8 @@ pub(super) struct ModelAgent {
     pub(super) has_made_empty_data: bool,
 }
 
-fn lineage(instance: &Instance) -> LogLineage {
-    LogLineage {
+fn lineage(instance: &Instance) -> FollowedPrimaryId {
+    FollowedPrimaryId {
         resource_id: instance.resource_id.clone(),
         epoch: instance.topology.epoch,
     }
@@ -97,7 +97,7 @@ impl ModelAgent {
         let is_standby = instance.topology.role_of(node)? == TopologyRole::Standby;
         if is_standby
             && around.obstacles.gets_no_standby
-            && instance.desired == DesiredState::Running
+            && instance.desired == DesiredInstanceState::Running
         {
             self.engine = None;
             self.copy
@@ -108,8 +108,8 @@ impl ModelAgent {
         let facts = self.facts(instance, around);
         match decide_member(&facts) {
             MemberStep::Stop => self.engine = None,
-            MemberStep::Wait(_) if instance.desired == DesiredState::Stopped => {
-                set_state(instance, node, MemberState::Stopped);
+            MemberStep::Wait(_) if instance.desired == DesiredInstanceState::Stopped => {
+                set_state(instance, node, CopyLifecycleState::Stopped);
             }
             MemberStep::Wait(_) => {}
             MemberStep::Remove => drop(instance.topology.members.remove(node)),
@@ -117,7 +117,7 @@ impl ModelAgent {
                 self.has_made_empty_data = true;
                 self.mark(instance, node, ObservedDataState::Led(facts.own));
             }
-            MemberStep::Lost(_) => set_state(instance, node, MemberState::Failed),
+            MemberStep::Lost(_) => set_state(instance, node, CopyLifecycleState::Failed),
             MemberStep::Copy(to) | MemberStep::Turn(to) => {
                 self.mark(instance, node, ObservedDataState::Followed(to.lineage));
             }
@@ -169,7 +169,7 @@ impl ModelAgent {
             ever_served: topology.serving.is_some(),
             primary_down: topology.primary_down,
             in_sync: topology.in_sync,
-            failed: topology.members[around.node].state == MemberState::Failed,
+            failed: topology.members[around.node].state == CopyLifecycleState::Failed,
             behind: false,
             resumes: topology.resumes,
             upstream: followed.and_then(upstream_of),
@@ -191,11 +191,11 @@ impl ModelAgent {
 
     fn start(&mut self, instance: &mut Instance, node: &NodeId, leads: bool) {
         if instance.settings.class == BAD_CLASS {
-            if instance.order == Some(InstanceOperation::RenewStandby) {
-                instance.order = Some(InstanceOperation::Reboot);
+            if instance.order == Some(QueuedInstanceOperation::RenewStandby) {
+                instance.order = Some(QueuedInstanceOperation::Reboot);
             }
             if instance.topology.role_of(node) == Some(TopologyRole::Primary) {
-                set_state(instance, node, MemberState::Failed);
+                set_state(instance, node, CopyLifecycleState::Failed);
             }
             return;
         }
@@ -206,7 +206,7 @@ impl ModelAgent {
             version: instance.settings.engine_version.clone(),
         });
         if !leads {
-            set_state(instance, node, MemberState::Running);
+            set_state(instance, node, CopyLifecycleState::Running);
         }
     }
 
@@ -222,7 +222,9 @@ impl ModelAgent {
         match decide_standby_renewal(&instance.topology, order, node, is_outdated) {
             RollingRestartStep::Keep => {}
             RollingRestartStep::Restart => self.engine = None,
-            RollingRestartStep::HandOver => instance.order = Some(InstanceOperation::HandOver),
+            RollingRestartStep::HandOver => {
+                instance.order = Some(QueuedInstanceOperation::HandOver)
+            }
         }
     }
 
@@ -239,9 +241,9 @@ impl ModelAgent {
             let has_rebooted = std::mem::take(&mut self.is_rebooting);
             instance
                 .order
-                .take_if(|order| has_rebooted && *order == InstanceOperation::Reboot);
+                .take_if(|order| has_rebooted && *order == QueuedInstanceOperation::Reboot);
             instance.parameters_applied.pending_reboot = false;
-        } else if instance.order == Some(InstanceOperation::Reboot) {
+        } else if instance.order == Some(QueuedInstanceOperation::Reboot) {
             (self.engine, self.is_rebooting) = (None, true);
         } else if around.has_open_snapshot {
             return Some(match around.obstacles.snapshots_fail {
@@ -249,7 +251,7 @@ impl ModelAgent {
                 false => SnapshotStatus::Available,
             });
         } else {
-            set_state(instance, node, MemberState::Running);
+            set_state(instance, node, CopyLifecycleState::Running);
             instance.topology.become_followable(epoch);
             instance.parameters_applied.digest = digest(instance);
             instance.parameters_applied.pending_reboot = self.is_outdated(instance);
@@ -257,7 +259,7 @@ impl ModelAgent {
                 instance.credentials_applied = Some(fingerprint);
                 instance.topology.in_sync = around.does_standby_stream
                     && instance.settings.multi_az
-                    && instance.order != Some(InstanceOperation::RenewStandby);
+                    && instance.order != Some(QueuedInstanceOperation::RenewStandby);
             }
             self.keep_upgrade(instance, around);
         }
@@ -273,8 +275,8 @@ impl ModelAgent {
             return;
         }
         match instance.upgrade.as_mut().map(|it| &mut it.stage) {
-            Some(stage @ UpgradeStage::Checking) => *stage = UpgradeStage::Checked,
-            Some(UpgradeStage::Changing) => (self.engine, self.is_converting) = (None, true),
+            Some(stage @ MajorUpgradeStage::Checking) => *stage = MajorUpgradeStage::Checked,
+            Some(MajorUpgradeStage::Changing) => (self.engine, self.is_converting) = (None, true),
             _ => {}
         }
     }
@@ -295,6 +297,6 @@ impl ModelAgent {
     }
 }
 
-fn set_state(instance: &mut Instance, node: &NodeId, state: MemberState) {
+fn set_state(instance: &mut Instance, node: &NodeId, state: CopyLifecycleState) {
     instance.topology.set_state(node, state, UnixMillis::now());
 }

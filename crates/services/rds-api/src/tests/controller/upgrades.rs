@@ -2,7 +2,7 @@
 
 use quorate_rds::controller::plan_modification;
 use quorate_rds::model::{
-    Instance, InstanceStatus, MajorUpgrade, Snapshot, SnapshotStatus, UpgradeStage,
+    Instance, InstanceStatus, MajorUpgrade, MajorUpgradeStage, Snapshot, SnapshotStatus,
 };
 
 use super::poll;
@@ -32,7 +32,7 @@ async fn the_earlier_version_stays_until_its_data_is_saved_and_brought_over() {
     let upgrade = begun.upgrade.unwrap();
     assert_eq!(
         (upgrade.to.as_str(), &upgrade.stage),
-        ("16.9", &UpgradeStage::Checking)
+        ("16.9", &MajorUpgradeStage::Checking)
     );
     assert_eq!(upgrade.parameter_group, "default.postgres16");
     assert!(begun.pending.is_empty());
@@ -42,10 +42,10 @@ async fn the_earlier_version_stays_until_its_data_is_saved_and_brought_over() {
     assert_eq!(pending, Some("16.9"));
 
     let checked = |instance: &mut Instance| {
-        instance.upgrade.as_mut().unwrap().stage = UpgradeStage::Checked;
+        instance.upgrade.as_mut().unwrap().stage = MajorUpgradeStage::Checked;
     };
     region.change("one", checked).await;
-    let Some(UpgradeStage::Saving(id)) = next(&region).await.upgrade.map(|u| u.stage) else {
+    let Some(MajorUpgradeStage::Saving(id)) = next(&region).await.upgrade.map(|u| u.stage) else {
         panic!("a snapshot comes first");
     };
     assert!(id.starts_with("rds:preupgrade-one-15-18-to-16-9-"), "{id}");
@@ -55,7 +55,7 @@ async fn the_earlier_version_stays_until_its_data_is_saved_and_brought_over() {
     };
     region.catalog.update(&id, taken).await.unwrap();
     let stage = next(&region).await.upgrade.map(|upgrade| upgrade.stage);
-    assert_eq!(stage, Some(UpgradeStage::Changing));
+    assert_eq!(stage, Some(MajorUpgradeStage::Changing));
 }
 
 #[tokio::test]
@@ -72,7 +72,7 @@ async fn replicas_are_upgraded_with_their_source_or_keep_their_version_with_it()
         plan_modification(&world, two)
     };
     let upgrade = MajorUpgrade {
-        stage: UpgradeStage::Changing,
+        stage: MajorUpgradeStage::Changing,
         ..MajorUpgrade::new(
             String::from("16.9"),
             None,

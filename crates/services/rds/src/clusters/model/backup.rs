@@ -8,21 +8,21 @@ use quorate_base::UnixMillis;
 use quorate_control::Record;
 use quorate_volume::protocol::Lsn;
 
-use crate::clusters::model::{ClusterRestore, ClusterTrialHistory, VolumeCopyAttempt};
+use crate::clusters::model::{ClusterRestore, ClusterTrialRestoreHistory, VolumeCopyAttempt};
 
 /// A cluster's continuous backup. Id in the catalog: the cluster's resource id. It outlives the cluster until its objects
 /// are gone.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterBackup {
+pub struct ClusterContinuousBackup {
     /// The current or last attempt of an agent to archive the volume's log.
     pub archiver: Option<VolumeCopyAttempt>,
     /// The gapless stretches of archived log, oldest first. There is a gap between any two.
-    pub chains: Vec<LogChain>,
+    pub chains: Vec<VolumeLogChain>,
     /// Archive folders that are no longer needed, and await deletion.
     pub going: BTreeSet<String>,
     /// The state of the trial restores, which periodically verify that this backup can be restored.
-    #[serde(default, skip_serializing_if = "ClusterTrialHistory::is_none")]
-    pub trials: ClusterTrialHistory,
+    #[serde(default, skip_serializing_if = "ClusterTrialRestoreHistory::is_none")]
+    pub trials: ClusterTrialRestoreHistory,
     /// If the cluster's volume was lost and recovered from the archive: the lost volume's backup. It is kept until the new volume
     /// has a backup of its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -41,12 +41,12 @@ pub struct LostVolumeBackup {
 }
 
 /// A stretch of a volume's log without a gap.
-pub type LogChain = quorate_backup::LogChain<Lsn>;
+pub type VolumeLogChain = quorate_backup::LogChain<Lsn>;
 
 /// Files of a volume's log that one archiver wrote.
-pub type LogRun = quorate_backup::LogFileSeries<Lsn>;
+pub type VolumeLogFileSeries = quorate_backup::ArchivedLogRun<Lsn>;
 
-impl ClusterBackup {
+impl ClusterContinuousBackup {
     /// The archive folder of a cluster's automated backups.
     #[must_use]
     pub fn folder(resource_id: &str) -> String {
@@ -55,12 +55,12 @@ impl ClusterBackup {
 
     /// The log chain that is still being extended, if any.
     #[must_use]
-    pub fn open_chain(&self) -> Option<&LogChain> {
+    pub fn open_chain(&self) -> Option<&VolumeLogChain> {
         quorate_backup::open_chain(&self.chains)
     }
 }
 
-impl Record for ClusterBackup {
+impl Record for ClusterContinuousBackup {
     const TABLE: &'static str = "rds/cluster-backup";
     const VERSION: u32 = 1;
 }

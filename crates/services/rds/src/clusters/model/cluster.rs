@@ -19,11 +19,11 @@ use quorate_volume::protocol::GroupIndex;
 use super::GlobalMembership;
 use super::WriterDemotion;
 use crate::clusters::model::{
-    ClusterMember, ClusterRestore, ClusterSettings, ClusterStatus, ClusterUpgrades, CustomEndpoint,
-    PendingClusterChanges,
+    ClusterMember, ClusterRestore, ClusterSettings, ClusterStatus, ClusterUpgradeHistory,
+    CustomEndpoint, PendingClusterChanges,
 };
-use crate::model::ClientAccess;
-use crate::model::{DesiredState, InstanceStatus, KmsKeyLock, PasswordVerifier, Tag};
+use crate::model::ClientAccessLevel;
+use crate::model::{DesiredInstanceState, InstanceStatus, KmsKeyLock, PasswordVerifier, Tag};
 
 /// A placeholder for the fingerprint of a restored cluster's master password, until its writer applies the password in the record.
 /// The restored password may differ, if the source was changing it at the time.
@@ -44,9 +44,9 @@ pub struct Cluster {
     /// The modifications of the cluster that the API has accepted, and the controller has yet to apply.
     pub pending: PendingClusterChanges,
     /// The operation that the user last requested, until it is carried out.
-    pub order: Option<ClusterOperation>,
+    pub order: Option<QueuedClusterOperation>,
     /// Whether the cluster's engines should be running, stopped or deleted.
-    pub desired: DesiredState,
+    pub desired: DesiredInstanceState,
     /// The cluster's `InstanceStatus` in the API.
     pub status: ClusterStatus,
     /// An explanation of the cluster's problem, if its status alone does not tell.
@@ -78,7 +78,7 @@ pub struct Cluster {
     pub clone_group: Option<String>,
     /// The cluster that this one replicates; none where it stands alone.
     #[serde(default)]
-    pub replicates: Option<ReplicationSource>,
+    pub replicates: Option<ReplicaClusterSource>,
     /// The restore that first fills the volume; none once it is done, or if the cluster starts empty. No writer is chosen
     /// meanwhile.
     #[serde(default)]
@@ -97,14 +97,14 @@ pub struct Cluster {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unrepeatable_at: Option<UnixMillis>,
     /// The cluster's current and past major version upgrades.
-    #[serde(default, skip_serializing_if = "ClusterUpgrades::is_none")]
-    pub upgrades: ClusterUpgrades,
+    #[serde(default, skip_serializing_if = "ClusterUpgradeHistory::is_none")]
+    pub upgrades: ClusterUpgradeHistory,
     /// Set while the cluster is stopped because its KMS key is not enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_lock: Option<KmsKeyLock>,
     /// How far clients are restricted during a blue/green deployment or a switchover.
-    #[serde(default, skip_serializing_if = "ClientAccess::is_open")]
-    pub access: ClientAccess,
+    #[serde(default, skip_serializing_if = "ClientAccessLevel::is_open")]
+    pub access: ClientAccessLevel,
     /// The cluster's membership in a global cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub global: Option<GlobalMembership>,
@@ -130,7 +130,7 @@ pub struct ClusterEndpoints {
 
 /// A one-off operation that a user requested on an Aurora cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ClusterOperation {
+pub enum QueuedClusterOperation {
     /// A failover that a user requested with `FailoverDBCluster`.
     Failover {
         /// The reader to promote, from `TargetDBInstanceIdentifier`. If none is named, the controller chooses the best reader.
@@ -140,7 +140,7 @@ pub enum ClusterOperation {
 
 /// The cluster or DB instance whose log a replica cluster's writer applies to its own volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReplicationSource {
+pub struct ReplicaClusterSource {
     /// The source's identifier when the replica was requested. It is an ARN if the source is a DB instance, or in another region.
     pub id: String,
     /// The replication source's `resource_id`.
@@ -181,13 +181,13 @@ impl Cluster {
 
     /// Requests that all of the cluster's engines stop.
     pub fn stop(&mut self) {
-        (self.desired, self.status) = (DesiredState::Stopped, ClusterStatus::Stopping);
+        (self.desired, self.status) = (DesiredInstanceState::Stopped, ClusterStatus::Stopping);
         self.set_members(InstanceStatus::Stopping);
     }
 
     /// Requests that all of the cluster's engines start.
     pub fn start(&mut self) {
-        (self.desired, self.status) = (DesiredState::Running, ClusterStatus::Starting);
+        (self.desired, self.status) = (DesiredInstanceState::Running, ClusterStatus::Starting);
         self.set_members(InstanceStatus::Starting);
     }
 
@@ -208,7 +208,7 @@ impl Cluster {
         if self.is_writer(id) {
             self.writer = Some(new_id.to_owned());
         }
-        if let Some(ClusterOperation::Failover { to }) = &mut self.order
+        if let Some(QueuedClusterOperation::Failover { to }) = &mut self.order
             && to.as_deref() == Some(id)
         {
             *to = Some(new_id.to_owned());
@@ -282,7 +282,7 @@ impl Cluster {
         self.replicates.is_some()
             && matches!(
                 from,
-                Some(super::RestoreSource::Snapshot { image: None, .. })
+                Some(super::ClusterRestoreSource::Snapshot { image: None, .. })
             )
     }
 

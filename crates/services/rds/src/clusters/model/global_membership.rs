@@ -15,7 +15,7 @@ pub struct GlobalMembership {
     /// The `GlobalClusterIdentifier` of the global cluster that this cluster is a member of.
     pub name: String,
     /// The history of writes that this cluster's volume belongs to. Each failover of the global cluster starts a new history.
-    pub history: WriteLineage,
+    pub history: WriteHistoryId,
     /// A lower bound on when this cluster's volume was copied from the primary.
     pub copied_at: UnixMillis,
     /// The global writer endpoint in this region.
@@ -32,7 +32,7 @@ pub struct GlobalMembership {
 
 /// Names a history of writes by the creation or failover that began it. A later one supersedes an earlier one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct WriteLineage {
+pub struct WriteHistoryId {
     /// When this history of writes began, at the global cluster's creation or at a failover.
     pub since: UnixMillis,
     /// The region in which this history of writes began.
@@ -56,7 +56,7 @@ pub struct SecondaryRebuild {
     /// The region of the primary cluster that the secondary is copied from.
     pub source: RegionName,
     /// The primary cluster's history of writes, identified by the creation or failover that began it.
-    pub history: WriteLineage,
+    pub history: WriteHistoryId,
     /// When the rebuild began.
     pub since: UnixMillis,
     /// The snapshot that must preserve the secondary's old volume before the rebuild replaces that.

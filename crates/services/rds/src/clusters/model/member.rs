@@ -8,7 +8,7 @@ use quorate_base::{Epoch, NodeId, UnixMillis, ZoneName};
 use quorate_control::{EndpointAddress, Record};
 
 use crate::clusters::model::AutoPauseState;
-use crate::model::{InstanceStatus, MemberState, ParameterApplyState, StoredOptions, Tag};
+use crate::model::{CopyLifecycleState, EngineParameterStatus, InstanceStatus, StoredOptions, Tag};
 
 /// One DB instance of a cluster. The cluster's record says whether it is the writer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,14 +38,14 @@ pub struct ClusterMember {
     /// Whether the member should be deleted, or should run whenever its cluster runs.
     pub desired: MemberDesiredState,
     /// The user's last one-off request, such as a reboot, until the member's agent has carried it out.
-    pub order: Option<MemberOperation>,
+    pub order: Option<QueuedMemberOperation>,
     /// `DBInstanceStatus`.
     pub status: InstanceStatus,
     /// The node on which the member runs; none until the controller has placed it.
     pub node: Option<NodeId>,
     /// The member's lifecycle state. The controller sets `Building` when the node stops responding or the epoch changes; the agent
     /// sets `Running` again.
-    pub state: MemberState,
+    pub state: CopyLifecycleState,
     /// Where its engine listens, chosen by its node.
     pub address: Option<SocketAddr>,
     /// The cluster epoch at which the member's engine runs: as the writer, or as a reader of that epoch's volume.
@@ -60,7 +60,7 @@ pub struct ClusterMember {
     /// Tags.
     pub tags: Vec<Tag>,
     /// The status of applying the cluster's and the instance's parameter groups to this instance's engine.
-    pub parameters_applied: ParameterApplyState,
+    pub parameters_applied: EngineParameterStatus,
     /// The settings that are only stored, and have no effect.
     #[serde(default)]
     pub recorded: StoredOptions,
@@ -102,7 +102,7 @@ pub enum MemberDesiredState {
 
 /// A one-off operation, ordered by a user or by the controller for a class change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MemberOperation {
+pub enum QueuedMemberOperation {
     /// The engine restarts with the current parameters, over the same mount, at the same epoch.
     Reboot,
 }
@@ -118,12 +118,12 @@ impl ClusterMember {
             order: None,
             status: InstanceStatus::Creating,
             node: None,
-            state: MemberState::Placed,
+            state: CopyLifecycleState::Placed,
             address: None,
             following: None,
             incarnation: 0,
             since: now,
-            parameters_applied: ParameterApplyState::default(),
+            parameters_applied: EngineParameterStatus::default(),
             pause: None,
             draining: None,
             ..self.clone()
@@ -133,7 +133,7 @@ impl ClusterMember {
     /// Whether this DB instance's engine runs at this epoch of its cluster, according to the catalog.
     #[must_use]
     pub fn runs_at(&self, epoch: Epoch) -> bool {
-        self.state == MemberState::Running
+        self.state == CopyLifecycleState::Running
             && self.following == Some(epoch)
             && self.address.is_some()
             && self.desired == MemberDesiredState::Running
@@ -143,12 +143,12 @@ impl ClusterMember {
 /// Which cluster a DB instance identifier belongs to. Id in the catalog: the DB instance identifier, in lower case.
 /// Written with the member; keeps the identifier from being given twice, since instances and members share one namespace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberNameRecord {
+pub struct MemberIdentifierIndex {
     /// The resource id of the cluster that has the DB instance with this identifier.
     pub cluster: String,
 }
 
-impl Record for MemberNameRecord {
+impl Record for MemberIdentifierIndex {
     const TABLE: &'static str = "rds/cluster-member";
     const VERSION: u32 = 1;
 }

@@ -7,6 +7,7 @@ mod cluster;
 mod cross_region_source;
 mod custom_endpoint;
 mod global_membership;
+mod major_upgrade;
 mod member;
 mod parameter_group;
 mod report;
@@ -16,34 +17,36 @@ mod settings;
 mod snapshot;
 mod status;
 mod trial_restore;
-mod upgrade;
 mod volume;
 mod volume_copy;
 
-pub use backup::{ClusterBackup, LogChain, LogRun, LostVolumeBackup};
+pub use backup::{ClusterContinuousBackup, LostVolumeBackup, VolumeLogChain, VolumeLogFileSeries};
 pub use cluster::{
-    CREDENTIALS_OF_SOURCE, Cluster, ClusterEndpoints, ClusterFailover, ClusterOperation,
-    ReplicationSource,
+    CREDENTIALS_OF_SOURCE, Cluster, ClusterEndpoints, ClusterFailover, QueuedClusterOperation,
+    ReplicaClusterSource,
 };
 pub use cross_region_source::CrossRegionClusterSource;
 pub use custom_endpoint::{CustomEndpoint, CustomEndpointKind, CustomEndpointMembers};
-pub use global_membership::{GlobalMembership, SecondaryRebuild, WriteLineage, WriterDemotion};
+pub use global_membership::{GlobalMembership, SecondaryRebuild, WriteHistoryId, WriterDemotion};
+pub use major_upgrade::{ClusterMajorUpgrade, ClusterUpgradeHistory};
 pub use member::{
-    ClusterMember, MemberDesiredState, MemberNameRecord, MemberOperation, PendingMemberChanges,
+    ClusterMember, MemberDesiredState, MemberIdentifierIndex, PendingMemberChanges,
+    QueuedMemberOperation,
 };
 pub use parameter_group::ClusterParameterGroup;
 pub use report::{
     AuroraEngineState, AuroraMemberReport, STORAGE_DETAIL, SegmentCopyProgress, SegmentHealth,
     SegmentReport, VolumeReport, VolumeWriterReport, few_segments,
 };
-pub use restore::{ClusterRestore, RestoreSource};
-pub use serverless::{AutoPauseState, SERVERLESS_CLASS, ServerlessCapacity, ServerlessScaling};
+pub use restore::{ClusterRestore, ClusterRestoreSource};
+pub use serverless::{AutoPauseState, CapacityInHalfAcus, SERVERLESS_CLASS, ServerlessScaling};
 pub use settings::{ClusterSettings, PendingClusterChanges};
-pub use snapshot::{ClusterSnapshot, SnapshotImage};
+pub use snapshot::{ClusterSnapshot, SnapshotArchiveLayout};
 pub use status::ClusterStatus;
-pub use trial_restore::{ClusterTrialHistory, ClusterTrialRestore, PassedClusterTrial};
-pub use upgrade::{ClusterUpgrade, ClusterUpgrades};
+pub use trial_restore::{
+    ClusterTrialRestore, ClusterTrialRestoreHistory, PassedClusterTrialRestore,
+};
 pub use volume::{
     CloneSourceGroup, ProtectionGroup, SegmentPlacement, VolumeCloneSource, VolumeRecord,
 };
-pub use volume_copy::{AttemptOwner, VolumeCopyAttempt};
+pub use volume_copy::{VolumeCopyAttempt, VolumeCopyAttemptId};

@@ -4,13 +4,13 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 
-use crate::clusters::model::{LogRun, SnapshotImage, VolumeCopyAttempt};
+use crate::clusters::model::{SnapshotArchiveLayout, VolumeCopyAttempt, VolumeLogFileSeries};
 
 /// A restore that fills a cluster's volume before its first writer opens it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterRestore {
     /// The snapshot, cluster or point-in-time backup from which the volume is filled.
-    pub from: RestoreSource,
+    pub from: ClusterRestoreSource,
     /// Whether the restore's source has been initialized with an engine's files.
     pub holds_files: bool,
     /// The source's page size, which the new volume inherits.
@@ -25,13 +25,13 @@ pub struct ClusterRestore {
 
 /// The source from which an Aurora cluster's volume is restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RestoreSource {
+pub enum ClusterRestoreSource {
     /// The volume is restored from a DB cluster snapshot.
     Snapshot {
         /// The cluster snapshot's identifier.
         id: String,
         /// The snapshot's image in the archive.
-        image: Option<SnapshotImage>,
+        image: Option<SnapshotArchiveLayout>,
     },
     /// The volume is copied or cloned from another cluster's volume, in its state at the time of the copy.
     Cluster {
@@ -54,9 +54,9 @@ pub enum RestoreSource {
         /// The identifier of the automated snapshot on top of which the log is replayed.
         base: String,
         /// The base snapshot's image in the archive.
-        image: SnapshotImage,
+        image: SnapshotArchiveLayout,
         /// The archived log to apply, which starts at or before the base snapshot.
-        runs: Vec<LogRun>,
+        runs: Vec<VolumeLogFileSeries>,
         /// The number of protection groups that the restore may need.
         groups: u32,
     },
@@ -67,8 +67,8 @@ impl ClusterRestore {
     #[must_use]
     pub fn source_cluster(&self) -> Option<&str> {
         match &self.from {
-            RestoreSource::Snapshot { .. } | RestoreSource::Time { .. } => None,
-            RestoreSource::Cluster { resource_id, .. } => Some(resource_id),
+            ClusterRestoreSource::Snapshot { .. } | ClusterRestoreSource::Time { .. } => None,
+            ClusterRestoreSource::Cluster { resource_id, .. } => Some(resource_id),
         }
     }
 
@@ -76,8 +76,9 @@ impl ClusterRestore {
     #[must_use]
     pub fn source_snapshot(&self) -> Option<&str> {
         match &self.from {
-            RestoreSource::Snapshot { id, .. } | RestoreSource::Time { base: id, .. } => Some(id),
-            RestoreSource::Cluster { .. } => None,
+            ClusterRestoreSource::Snapshot { id, .. }
+            | ClusterRestoreSource::Time { base: id, .. } => Some(id),
+            ClusterRestoreSource::Cluster { .. } => None,
         }
     }
 
@@ -85,8 +86,8 @@ impl ClusterRestore {
     #[must_use]
     pub fn source_backup(&self) -> Option<&str> {
         match &self.from {
-            RestoreSource::Time { resource_id, .. } => Some(resource_id),
-            RestoreSource::Snapshot { .. } | RestoreSource::Cluster { .. } => None,
+            ClusterRestoreSource::Time { resource_id, .. } => Some(resource_id),
+            ClusterRestoreSource::Snapshot { .. } | ClusterRestoreSource::Cluster { .. } => None,
         }
     }
 }

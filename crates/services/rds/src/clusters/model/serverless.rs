@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 
 use crate::clusters::model::{Cluster, ClusterMember};
-use crate::model::MemberState;
+use crate::model::CopyLifecycleState;
 use crate::offerings::{InstanceClass, find_class};
 
 /// The class of a member whose capacity follows its load.
@@ -13,11 +13,11 @@ pub const SERVERLESS_CLASS: &str = "db.serverless";
 
 /// Halves of an Aurora capacity unit. Each is 1 GiB of memory and a quarter of a processor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct ServerlessCapacity(pub u16);
+pub struct CapacityInHalfAcus(pub u16);
 
-impl ServerlessCapacity {
+impl CapacityInHalfAcus {
     /// The smallest serverless capacity at which an engine runs: half an Aurora capacity unit.
-    pub const STEP: ServerlessCapacity = ServerlessCapacity(1);
+    pub const STEP: CapacityInHalfAcus = CapacityInHalfAcus(1);
 
     /// The capacity in Aurora capacity units.
     #[must_use]
@@ -58,9 +58,9 @@ impl ServerlessCapacity {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerlessScaling {
     /// The minimum capacity. With 0, idle members pause.
-    pub min: ServerlessCapacity,
+    pub min: CapacityInHalfAcus,
     /// The maximum capacity, which is at least `min`.
-    pub max: ServerlessCapacity,
+    pub max: CapacityInHalfAcus,
     /// `SecondsUntilAutoPause`.
     pub pause_after_s: u32,
 }
@@ -69,7 +69,7 @@ impl ServerlessScaling {
     /// Whether idle members pause.
     #[must_use]
     pub fn pauses(self) -> bool {
-        self.min < ServerlessCapacity::STEP
+        self.min < CapacityInHalfAcus::STEP
     }
 }
 
@@ -93,7 +93,7 @@ impl ClusterMember {
     /// Whether this serverless member is paused and its engine has stopped.
     #[must_use]
     pub fn sleeps(&self) -> bool {
-        self.is_paused() && self.state == MemberState::Stopped
+        self.is_paused() && self.state == CopyLifecycleState::Stopped
     }
 }
 

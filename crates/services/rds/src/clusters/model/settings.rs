@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::ZoneName;
 use quorate_control::EndpointAddress;
 
-use crate::clusters::model::{ClusterUpgrade, ServerlessScaling};
+use crate::clusters::model::{ClusterMajorUpgrade, ServerlessScaling};
 use crate::model::{PasswordVerifier, StoredOptions};
 
 /// A cluster's settings in effect. Pending changes are in `PendingClusterChanges`.
@@ -102,7 +102,7 @@ pub struct PendingClusterChanges {
     pub iam_authentication: Option<bool>,
     /// A pending major version upgrade, with its parameter groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub upgrade: Option<ClusterUpgrade>,
+    pub upgrade: Option<ClusterMajorUpgrade>,
     /// The pending `EngineVersion`, if it is a minor version upgrade.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub minor_version: Option<String>,

@@ -15,7 +15,9 @@ use quorate_base::UnixMillis;
 use quorate_control::Record;
 use quorate_volume::protocol::Lsn;
 
-use crate::clusters::model::{Cluster, ClusterBackup, ClusterSettings, VolumeCopyAttempt};
+use crate::clusters::model::{
+    Cluster, ClusterContinuousBackup, ClusterSettings, VolumeCopyAttempt,
+};
 use crate::model::snapshot_status::{kind, word};
 use crate::model::{SnapshotStatus, Tag};
 
@@ -48,7 +50,7 @@ pub struct ClusterSnapshot {
     /// The current or last attempt to take the snapshot, until it is complete.
     pub attempt: Option<VolumeCopyAttempt>,
     /// The location and layout of the snapshot's data in the archive.
-    pub image: Option<SnapshotImage>,
+    pub image: Option<SnapshotArchiveLayout>,
     /// The ARN of the snapshot that it is a copy of.
     pub copied_from: Option<String>,
     /// The accounts that may restore this snapshot (the `restore` attribute). They are only stored.
@@ -59,7 +61,7 @@ pub struct ClusterSnapshot {
 
 /// The location and layout of a snapshot's pages in the archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SnapshotImage {
+pub struct SnapshotArchiveLayout {
     /// The archive folder of its objects. A copy has the folder of the original snapshot.
     pub folder: String,
     /// The name of the archive object that lists the snapshot's other objects.
@@ -105,7 +107,7 @@ impl ClusterSnapshot {
     #[must_use]
     pub fn folder(&self) -> String {
         if self.automated {
-            let of_cluster = ClusterBackup::folder(&self.cluster_resource_id);
+            let of_cluster = ClusterContinuousBackup::folder(&self.cluster_resource_id);
             return format!("{of_cluster}/{}", self.resource_id);
         }
         format!("rds/cluster-snapshot/{}", self.resource_id)

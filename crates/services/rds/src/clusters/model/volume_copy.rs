@@ -28,7 +28,7 @@ pub struct VolumeCopyAttempt {
 
 /// Identifies an attempt to copy a volume's data, and the agent process that owns it. A later attempt may supersede it at any time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct AttemptOwner {
+pub struct VolumeCopyAttemptId {
     /// The sequence number of the attempt to copy the volume.
     pub number: u32,
     /// The id of the agent process, which changes when its node restarts.
@@ -44,7 +44,7 @@ impl VolumeCopyAttempt {
 
     /// Whether this attempt to copy a volume still belongs to the agent process in `run`.
     #[must_use]
-    pub fn is_of(&self, run: AttemptOwner) -> bool {
+    pub fn is_of(&self, run: VolumeCopyAttemptId) -> bool {
         self.is_open() && self.number == run.number && self.run == Some(run.run)
     }
 

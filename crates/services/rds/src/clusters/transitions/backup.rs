@@ -4,21 +4,23 @@ use quorate_backup::{add_file, begin_chain, end_chain, record_idle_until};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_volume::protocol::Lsn;
 
-use crate::clusters::model::{AttemptOwner, ClusterBackup, LogChain, VolumeCopyAttempt};
+use crate::clusters::model::{
+    ClusterContinuousBackup, VolumeCopyAttempt, VolumeCopyAttemptId, VolumeLogChain,
+};
 use crate::clusters::transitions::volume_copy::open_attempt;
 
 /// A file of a volume's log that was stored.
-pub type ArchivedFile = quorate_backup::ArchivedLogFile<Lsn>;
+pub type ArchivedVolumeLogFile = quorate_backup::ArchivedLogFile<Lsn>;
 
 /// Applies `change` to the record of the cluster's current log archiver. None if this node is not the archiver, or nothing changes.
 #[must_use]
 pub fn archiver_attempt(
-    backup: &ClusterBackup,
+    backup: &ClusterContinuousBackup,
     node: &NodeId,
     change: impl Fn(&VolumeCopyAttempt) -> Option<VolumeCopyAttempt>,
-) -> Option<ClusterBackup> {
+) -> Option<ClusterContinuousBackup> {
     let attempt = open_attempt(backup.archiver.as_ref(), node)?;
-    Some(ClusterBackup {
+    Some(ClusterContinuousBackup {
         archiver: Some(change(attempt)?),
         ..backup.clone()
     })
@@ -28,48 +30,52 @@ pub fn archiver_attempt(
 /// archiver `run` was superseded, or a chain is still open.
 #[must_use]
 pub fn log_begun(
-    backup: &ClusterBackup,
-    run: AttemptOwner,
-    file: &ArchivedFile,
+    backup: &ClusterContinuousBackup,
+    run: VolumeCopyAttemptId,
+    file: &ArchivedVolumeLogFile,
     now: UnixMillis,
-) -> Option<ClusterBackup> {
+) -> Option<ClusterContinuousBackup> {
     changed(backup, run, |chains| begin_chain(chains, file, now))
 }
 
 /// Appends a file to the cluster's archived log. None if this archiver was superseded, or the file does not follow the last one.
 #[must_use]
 pub fn log_archived(
-    backup: &ClusterBackup,
-    run: AttemptOwner,
-    file: &ArchivedFile,
-) -> Option<ClusterBackup> {
+    backup: &ClusterContinuousBackup,
+    run: VolumeCopyAttemptId,
+    file: &ArchivedVolumeLogFile,
+) -> Option<ClusterContinuousBackup> {
     changed(backup, run, |chains| add_file(chains, file))
 }
 
 /// Records that all writes before this time are archived. None if this archiver was superseded.
 #[must_use]
 pub fn log_idle(
-    backup: &ClusterBackup,
-    run: AttemptOwner,
+    backup: &ClusterContinuousBackup,
+    run: VolumeCopyAttemptId,
     until: UnixMillis,
-) -> Option<ClusterBackup> {
+) -> Option<ClusterContinuousBackup> {
     changed(backup, run, |chains| record_idle_until(chains, until))
 }
 
 /// Ends the current gapless range (chain) of archived log, because the next part of the log is no longer available. None if this
 /// archiver was superseded.
 #[must_use]
-pub fn log_ended(backup: &ClusterBackup, run: AttemptOwner, why: &str) -> Option<ClusterBackup> {
+pub fn log_ended(
+    backup: &ClusterContinuousBackup,
+    run: VolumeCopyAttemptId,
+    why: &str,
+) -> Option<ClusterContinuousBackup> {
     changed(backup, run, |chains| end_chain(chains, why))
 }
 
 /// Applies `change` to the backup's ranges of archived log. None if the archiver that `run` identifies was superseded, or nothing
 /// changed.
 fn changed(
-    backup: &ClusterBackup,
-    run: AttemptOwner,
-    change: impl FnOnce(&mut Vec<LogChain>) -> bool,
-) -> Option<ClusterBackup> {
+    backup: &ClusterContinuousBackup,
+    run: VolumeCopyAttemptId,
+    change: impl FnOnce(&mut Vec<VolumeLogChain>) -> bool,
+) -> Option<ClusterContinuousBackup> {
     if !backup.archiver.as_ref().is_some_and(|a| a.is_of(run)) {
         return None;
     }
@@ -82,10 +88,10 @@ mod tests {
     use super::*;
     use crate::clusters::fixture::{NOW, node};
 
-    const OWN: AttemptOwner = AttemptOwner { number: 1, run: 7 };
+    const OWN: VolumeCopyAttemptId = VolumeCopyAttemptId { number: 1, run: 7 };
 
-    fn backup() -> ClusterBackup {
-        ClusterBackup {
+    fn backup() -> ClusterContinuousBackup {
+        ClusterContinuousBackup {
             archiver: Some(VolumeCopyAttempt {
                 number: 1,
                 node: node('a'),
@@ -96,12 +102,12 @@ mod tests {
                 failure: None,
                 percent: 0,
             }),
-            ..ClusterBackup::default()
+            ..ClusterContinuousBackup::default()
         }
     }
 
-    fn file(folder: &str, number: u64, after: u64, end: u64, until: u64) -> ArchivedFile {
-        ArchivedFile {
+    fn file(folder: &str, number: u64, after: u64, end: u64, until: u64) -> ArchivedVolumeLogFile {
+        ArchivedVolumeLogFile {
             folder: folder.to_owned(),
             number,
             after: Lsn(after),
@@ -118,7 +124,7 @@ mod tests {
         let next = file("x", 1, 5, 9, 200);
         let more = log_archived(&begun, OWN, &next).unwrap();
         assert_eq!(more.open_chain().unwrap().end(), Lsn(9));
-        let other = AttemptOwner { number: 1, run: 8 };
+        let other = VolumeCopyAttemptId { number: 1, run: 8 };
         assert_eq!(log_archived(&begun, other, &next), None);
         assert_eq!(log_idle(&begun, other, NOW), None);
         assert_eq!(log_ended(&begun, other, ""), None);

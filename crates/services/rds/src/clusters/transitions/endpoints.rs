@@ -7,7 +7,7 @@ use quorate_base::Epoch;
 use quorate_control::{Endpoint, EndpointAddress, EndpointProtocol};
 
 use crate::clusters::model::{Cluster, CustomEndpointKind};
-use crate::model::ClientAccess;
+use crate::model::ClientAccessLevel;
 use crate::model::cluster_named;
 use crate::offerings::EngineProgram;
 
@@ -220,5 +220,5 @@ fn target(cluster: &Cluster, name: &str) -> Option<SocketAddr> {
     };
     member
         .address
-        .filter(|_| answers && cluster.access != ClientAccess::Closed)
+        .filter(|_| answers && cluster.access != ClientAccessLevel::Closed)
 }

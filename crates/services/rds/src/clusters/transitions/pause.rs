@@ -7,8 +7,8 @@
 
 use crate::clusters::model::{AutoPauseState, Cluster};
 use crate::clusters::transitions::endpoints::routes;
-use crate::clusters::transitions::{MemberAtEpoch, member_at, set_state};
-use crate::model::MemberState;
+use crate::clusters::transitions::{ClusterChangeAuthor, member_at, set_state};
+use crate::model::CopyLifecycleState;
 
 /// Resumes the paused members for which `is_needed` holds, along with the writer and the members that pause with it. None if no
 /// needed member is paused.
@@ -36,11 +36,11 @@ pub fn resumed_for_endpoint(id: &str, cluster: &Cluster, endpoint: &str) -> Opti
 
 /// Records that a paused member's engine is about to stop. None if the member is needed again.
 #[must_use]
-pub fn member_falls_asleep(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
+pub fn member_falls_asleep(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
     let mut record = cluster.clone();
     set_state(
         member_at(&mut record, at).filter(|member| member.is_paused())?,
-        MemberState::Building,
+        CopyLifecycleState::Building,
         at.now,
     );
     record.serving.take_if(|_| cluster.is_writer(at.member));
@@ -49,9 +49,13 @@ pub fn member_falls_asleep(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<
 
 /// Records that a paused member's engine and mount have stopped, even if the member is already needed again.
 #[must_use]
-pub fn member_sleeps(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
+pub fn member_sleeps(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
     let mut record = cluster.clone();
-    set_state(member_at(&mut record, at)?, MemberState::Stopped, at.now);
+    set_state(
+        member_at(&mut record, at)?,
+        CopyLifecycleState::Stopped,
+        at.now,
+    );
     if cluster.is_writer(at.member) {
         (record.epoch, record.serving) = (cluster.epoch.next(), None);
     }

@@ -6,8 +6,8 @@ use super::*;
 use crate::clusters::fixture::{NOW, address, cluster, node};
 use crate::clusters::model::{CustomEndpoint, CustomEndpointKind, CustomEndpointMembers};
 
-fn at(member: &'static str, node: &'static NodeId, epoch: u64) -> MemberAtEpoch<'static> {
-    MemberAtEpoch {
+fn at(member: &'static str, node: &'static NodeId, epoch: u64) -> ClusterChangeAuthor<'static> {
+    ClusterChangeAuthor {
         member,
         node,
         epoch: Epoch(epoch),
@@ -39,7 +39,7 @@ fn each_endpoint_leads_where_its_name_says() {
 #[test]
 fn the_reader_endpoint_leads_to_the_writer_when_no_reader_runs() {
     let mut cluster = cluster(2);
-    cluster.members.get_mut("m2").unwrap().state = MemberState::Building;
+    cluster.members.get_mut("m2").unwrap().state = CopyLifecycleState::Building;
     assert_eq!(targets(&cluster, "rds-cluster-ro:c"), [address(1)]);
 }
 
@@ -50,7 +50,7 @@ fn readers_go_on_while_another_member_takes_over_and_nobody_is_led_to_a_writer()
     cluster.epoch = Epoch(4);
     cluster.writer = Some("m2".into());
     for concerned in ["m1", "m2"] {
-        cluster.members.get_mut(concerned).unwrap().state = MemberState::Building;
+        cluster.members.get_mut(concerned).unwrap().state = CopyLifecycleState::Building;
     }
     let after = endpoints("c", &cluster);
     assert_eq!(after["rds:m3"], before["rds:m3"], "its connections stay");
@@ -148,7 +148,7 @@ fn an_agent_says_nothing_that_the_record_says_already() {
     assert_eq!(member_builds(&building, &at), None);
     assert!(!building.runs(&building.members["m2"]));
     assert_eq!(member_rebooted(&cluster, &at), None);
-    let applied = ParameterApplyState::default();
+    let applied = EngineParameterStatus::default();
     assert_eq!(parameters_taken(&cluster, &at, &applied), None);
     let failed = member_failed(&cluster, &at, "no space").unwrap();
     assert_eq!(failed.status_detail.as_deref(), Some("m2: no space"));

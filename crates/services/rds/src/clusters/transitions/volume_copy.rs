@@ -5,10 +5,10 @@ use quorate_control::{CatalogError, Txn, View};
 
 use crate::clusters::model::CrossRegionClusterSource;
 use crate::clusters::model::{
-    AttemptOwner, CREDENTIALS_OF_SOURCE, Cluster, ClusterRestore, ClusterSnapshot, SnapshotImage,
-    VolumeCopyAttempt,
+    CREDENTIALS_OF_SOURCE, Cluster, ClusterRestore, ClusterSnapshot, SnapshotArchiveLayout,
+    VolumeCopyAttempt, VolumeCopyAttemptId,
 };
-use crate::model::DesiredState;
+use crate::model::DesiredInstanceState;
 use crate::model::SnapshotStatus;
 
 /// Applies `change` to the current attempt to take this snapshot. None if this node does not own the attempt, or nothing changes.
@@ -32,8 +32,8 @@ pub fn snapshot_attempt(
 #[must_use]
 pub fn snapshot_taken(
     snapshot: &ClusterSnapshot,
-    run: AttemptOwner,
-    image: &SnapshotImage,
+    run: VolumeCopyAttemptId,
+    image: &SnapshotArchiveLayout,
 ) -> Option<ClusterSnapshot> {
     let attempt = snapshot.attempt.as_ref()?;
     if snapshot.status != SnapshotStatus::Creating || !attempt.is_of(run) {
@@ -55,7 +55,7 @@ pub fn restore_attempt(
 ) -> Option<Cluster> {
     let restore = cluster.restore.as_ref()?;
     let attempt = open_attempt(restore.attempt.as_ref(), node)?;
-    if cluster.desired != DesiredState::Running {
+    if cluster.desired != DesiredInstanceState::Running {
         return None;
     }
     let restore = ClusterRestore {
@@ -70,10 +70,10 @@ pub fn restore_attempt(
 
 /// Marks a cluster's volume as restored, so that a writer may open it. None if this agent's attempt was superseded.
 #[must_use]
-pub fn restored(cluster: &Cluster, run: AttemptOwner) -> Option<Cluster> {
+pub fn restored(cluster: &Cluster, run: VolumeCopyAttemptId) -> Option<Cluster> {
     let restore = cluster.restore.as_ref()?;
     let is_own = restore.attempt.as_ref().is_some_and(|a| a.is_of(run));
-    if !is_own || cluster.desired != DesiredState::Running {
+    if !is_own || cluster.desired != DesiredInstanceState::Running {
         return None;
     }
     let credentials = restore
@@ -102,7 +102,7 @@ pub(super) fn open_attempt<'a>(
 #[must_use]
 pub fn attempt_progress(
     attempt: &VolumeCopyAttempt,
-    run: AttemptOwner,
+    run: VolumeCopyAttemptId,
     percent: u8,
 ) -> Option<VolumeCopyAttempt> {
     (attempt.is_of(run) && attempt.percent < percent).then(|| VolumeCopyAttempt {
@@ -115,7 +115,7 @@ pub fn attempt_progress(
 #[must_use]
 pub fn attempt_failed(
     attempt: &VolumeCopyAttempt,
-    run: AttemptOwner,
+    run: VolumeCopyAttemptId,
     why: &str,
     now: UnixMillis,
 ) -> Option<VolumeCopyAttempt> {

@@ -9,7 +9,7 @@ use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{EntryPayload, ErrorVerb, LogState, OptionalSend, RaftLogId, RaftLogReader};
 
 use super::{GroupLog, failed};
-use crate::host::clock::BootTime;
+use crate::host::boot_clock::BootTime;
 use crate::host::config::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, BUSY_WITHIN, VOTE_TIMEOUT_MS};
 use crate::host::log::codec::{MetadataRowKind, encode};
 use crate::host::log::writer::QueuedLogWrite;

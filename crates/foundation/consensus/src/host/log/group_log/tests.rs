@@ -10,8 +10,8 @@ use quorate_cipher::Cipher;
 
 use super::*;
 use crate::host::faults::InjectedFaults;
-use crate::host::machine_adapter::{AppliedPosition, DurableMachineAdapter, FlushTrigger};
-use crate::host::pending_snapshots::PendingSnapshotStore;
+use crate::host::machine_adapter::{AppliedPosition, DurableMachineAdapter, FlushScheduler};
+use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
 use crate::host::state_machine::{DurableStateMachine, LoggedCommand};
 use crate::host::types::{LeaderId, StoredMembership, Types};
@@ -80,9 +80,9 @@ fn group(number: u64, shared: &Arc<SharedLog>) -> GroupLog {
 }
 
 /// A log wrapper for openraft's test suite, which purges logs without flushing the state machine first.
-struct AutoFlushLog(GroupLog);
+struct SuiteLogWrapper(GroupLog);
 
-impl RaftLogReader<Types> for AutoFlushLog {
+impl RaftLogReader<Types> for SuiteLogWrapper {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -91,7 +91,7 @@ impl RaftLogReader<Types> for AutoFlushLog {
     }
 }
 
-impl RaftLogStorage<Types> for AutoFlushLog {
+impl RaftLogStorage<Types> for SuiteLogWrapper {
     type LogReader = GroupLog;
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
@@ -138,30 +138,32 @@ fn flushed_at(last: LogId) -> SnapshotMeta {
 
 struct TestStoreBuilder;
 
-impl StoreBuilder<Types, AutoFlushLog, DurableMachineAdapter, TestLogFolder> for TestStoreBuilder {
+impl StoreBuilder<Types, SuiteLogWrapper, DurableMachineAdapter, TestLogFolder>
+    for TestStoreBuilder
+{
     async fn build(
         &self,
-    ) -> Result<(TestLogFolder, AutoFlushLog, DurableMachineAdapter), StorageError> {
+    ) -> Result<(TestLogFolder, SuiteLogWrapper, DurableMachineAdapter), StorageError> {
         let disk = TestLogFolder::new();
         let log = group(3, &disk.open());
         let kept = disk.folder.path().join("kept");
         let applied = DurableMachineAdapter {
             group: GroupId(3),
-            kept: PendingSnapshotStore::open(&kept, &Cipher::ephemeral()).unwrap(),
+            kept: UninstalledSnapshotStore::open(&kept, &Cipher::ephemeral()).unwrap(),
             machine: Arc::new(PositionOnlyMachine::default()),
             log: log.clone(),
             mark: AppliedPosition::default(),
             notifier: Arc::new(watch::Sender::new(None)),
             poison: disk.poison.clone(),
-            pace: Arc::new(FlushTrigger::new(u64::MAX, u64::MAX, Arc::default())),
+            pace: Arc::new(FlushScheduler::new(u64::MAX, u64::MAX, Arc::default())),
             follower_delay: std::time::Duration::ZERO,
         };
-        Ok((disk, AutoFlushLog(log), applied))
+        Ok((disk, SuiteLogWrapper(log), applied))
     }
 }
 
 type StorageSuite =
-    Suite<Types, AutoFlushLog, DurableMachineAdapter, TestStoreBuilder, TestLogFolder>;
+    Suite<Types, SuiteLogWrapper, DurableMachineAdapter, TestStoreBuilder, TestLogFolder>;
 
 macro_rules! suite {
     ($($case:ident),* $(,)?) => {

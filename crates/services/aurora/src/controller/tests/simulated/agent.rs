@@ -3,8 +3,8 @@
 use quorate_base::{Epoch, NodeId};
 use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::transitions::{self, MemberAtEpoch};
-use quorate_rds::model::MemberState;
+use quorate_rds::clusters::transitions::{self, ClusterChangeAuthor};
+use quorate_rds::model::CopyLifecycleState;
 
 use super::super::region::TestRegion;
 use super::storage::{GuaranteeViolation, InjectedBug, SimulatedVolume};
@@ -207,12 +207,12 @@ impl SimulatedAgent {
 
     async fn pause(&mut self, region: &TestRegion, storage: &mut SimulatedVolume) {
         let member = &self.view.members[&self.id];
-        if member.state == MemberState::Running && self.engine != ObservedEngineState::Down {
+        if member.state == CopyLifecycleState::Running && self.engine != ObservedEngineState::Down {
             let is_followed = self.view.is_writer(&self.id)
                 && self
                     .view
                     .readers()
-                    .any(|(_, reader)| reader.state == MemberState::Running);
+                    .any(|(_, reader)| reader.state == CopyLifecycleState::Running);
             self.change(region, |cluster, at| {
                 transitions::member_falls_asleep(cluster, at)
                     .filter(|_| !is_followed && *cluster == self.view)
@@ -237,10 +237,10 @@ impl SimulatedAgent {
     async fn change(
         &self,
         region: &TestRegion,
-        change: impl Fn(&Cluster, &MemberAtEpoch<'_>) -> Option<Cluster>,
+        change: impl Fn(&Cluster, &ClusterChangeAuthor<'_>) -> Option<Cluster>,
     ) -> bool {
         let stored = region.cluster().await;
-        let at = MemberAtEpoch {
+        let at = ClusterChangeAuthor {
             member: &self.id,
             node: &self.node,
             epoch: self.view.epoch,
@@ -263,7 +263,7 @@ pub(super) fn address_of(member: &str) -> std::net::SocketAddr {
     address(member[1..].parse().unwrap())
 }
 
-fn serves(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
+fn serves(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
     let Some(record) = transitions::writer_serves(cluster, at, address_of(at.member)) else {
         return transitions::reader_runs(cluster, at, address_of(at.member));
     };

@@ -7,14 +7,14 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{CatalogError, PlannedChange};
+use quorate_control::{CatalogError, PlannedCatalogChange};
 use quorate_rds::clusters::fixture::NOW;
 use quorate_rds::clusters::model::{
-    Cluster, ClusterOperation, ClusterStatus, MemberDesiredState, MemberOperation,
-    SERVERLESS_CLASS, ServerlessCapacity, ServerlessScaling,
+    CapacityInHalfAcus, Cluster, ClusterStatus, MemberDesiredState, QueuedClusterOperation,
+    QueuedMemberOperation, SERVERLESS_CLASS, ServerlessScaling,
 };
 use quorate_rds::clusters::transitions;
-use quorate_rds::model::{DesiredState, InstanceStatus};
+use quorate_rds::model::{DesiredInstanceState, InstanceStatus};
 
 use super::super::region::{REPLACE_AFTER_MS, TestRegion, desire, new_cluster, node};
 use super::agent::{SimulatedAgent, address_of};
@@ -34,7 +34,7 @@ struct ClusterSimulation {
     /// The nodes whose processes were killed. Other absent nodes still run, but the catalog's leader does not hear from them.
     dead: BTreeSet<NodeId>,
     /// A controller's transaction that is planned but not yet committed.
-    plan: Option<PlannedChange>,
+    plan: Option<PlannedCatalogChange>,
     is_calm: bool,
     broken: Option<InjectedBug>,
 }
@@ -47,8 +47,8 @@ pub(super) async fn run_seed(
     let mut cluster = new_cluster(chance.random_range(1..=3));
     if chance.random() {
         cluster.settings.scaling = Some(ServerlessScaling {
-            min: ServerlessCapacity(0),
-            max: ServerlessCapacity(2),
+            min: CapacityInHalfAcus(0),
+            max: CapacityInHalfAcus(2),
             pause_after_s: 300,
         });
         for member in cluster.members.values_mut() {
@@ -222,13 +222,13 @@ impl ClusterSimulation {
             |cluster: &mut Cluster| match (cluster.status, cluster.members.get_mut(&id), kind) {
                 (ClusterStatus::Stopped, ..) => desire(
                     cluster,
-                    DesiredState::Running,
+                    DesiredInstanceState::Running,
                     ClusterStatus::Starting,
                     InstanceStatus::Starting,
                 ),
                 (ClusterStatus::Available, _, 0) => desire(
                     cluster,
-                    DesiredState::Stopped,
+                    DesiredInstanceState::Stopped,
                     ClusterStatus::Stopping,
                     InstanceStatus::Stopping,
                 ),
@@ -240,10 +240,10 @@ impl ClusterSimulation {
                         (MemberDesiredState::Deleted, InstanceStatus::Deleting)
                 }
                 (ClusterStatus::Available, Some(member), 2 | 3) => {
-                    member.order = Some(MemberOperation::Reboot)
+                    member.order = Some(QueuedMemberOperation::Reboot)
                 }
                 (ClusterStatus::Available, ..) => {
-                    cluster.order = Some(ClusterOperation::Failover {
+                    cluster.order = Some(QueuedClusterOperation::Failover {
                         to: Some(id.clone()),
                     });
                     cluster.status = ClusterStatus::FailingOver;
@@ -257,7 +257,7 @@ impl ClusterSimulation {
     /// since `rows_before`.
     async fn is_right(&self, rows_before: u64) -> bool {
         let cluster = self.region.cluster().await.record;
-        let runs = cluster.desired == DesiredState::Running;
+        let runs = cluster.desired == DesiredInstanceState::Running;
         let is_as_wanted = |agent: &SimulatedAgent| {
             (agent.engine != ObservedEngineState::Down) == (runs && agent.is_placed_in(&cluster))
         };

@@ -9,22 +9,23 @@ use crate::api::constraints::{JsonRequestBody, check};
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::response::seconds;
-use crate::api::tables::backups::source;
+use crate::api::tables::backups::source_table;
 use crate::api::tables::describe_and_list::named_table;
 use crate::backups::close;
 use crate::model::{
-    Backup, BackupKind, BackupPoint, BackupState, DAYS_MAX, TableRecord, TableStatus,
+    BackupRestorePoint, BackupState, DAYS_MAX, TableBackupOrigin, TableBackupRecord, TableRecord,
+    TableStatus,
 };
 
 /// A table's continuous backup, if it has one.
 async fn backup_of(
     context: &RequestContext<'_>,
     table: &TableRecord,
-) -> Result<Option<StoredRecord<Backup>>, ApiError> {
+) -> Result<Option<StoredRecord<TableBackupRecord>>, ApiError> {
     match table.taps.recovery() {
         Some(tap) => Ok(context
             .catalog()
-            .read(&Backup::id_of(table.number, tap))
+            .read(&TableBackupRecord::id_of(table.number, tap))
             .await?),
         None => Ok(None),
     }
@@ -34,14 +35,14 @@ pub(in crate::api::tables) async fn describe(
     context: &RequestContext<'_>,
     body: &JsonRequestBody<'_>,
 ) -> Result<Value, ApiError> {
-    let table = source::table(context, named_table(context, body)?).await?;
+    let table = source_table::table(context, named_table(context, body)?).await?;
     let recovery = match backup_of(context, &table.record)
         .await?
         .map(|stored| stored.record)
     {
         Some(
-            backup @ Backup {
-                kind: BackupKind::Continuous(days),
+            backup @ TableBackupRecord {
+                kind: TableBackupOrigin::Continuous(days),
                 ..
             },
         ) => {
@@ -77,7 +78,7 @@ pub(in crate::api::tables) async fn update(
         switch(
             context,
             name,
-            days.map(|days| BackupKind::Continuous(days as u64)),
+            days.map(|days| TableBackupOrigin::Continuous(days as u64)),
         )
     })
     .await?;
@@ -87,10 +88,10 @@ pub(in crate::api::tables) async fn update(
 async fn switch(
     context: &RequestContext<'_>,
     name: &str,
-    wanted: Option<BackupKind>,
+    wanted: Option<TableBackupOrigin>,
 ) -> Result<(), CatalogUpdateError> {
     let catalog = context.catalog();
-    let table = source::table(context, name).await?;
+    let table = source_table::table(context, name).await?;
     match (
         backup_of(context, &table.record).await?,
         wanted,
@@ -100,17 +101,17 @@ async fn switch(
         // Disabling PITR deletes the continuous backup. That also unblocks the deletion of a table whose final backup cannot be
         // made.
         (Some(backup), None, _) => Ok(close(catalog, &backup, BackupState::Deleting).await?),
-        (_, Some(_), TableStatus::Deleting) => Err(source::no_table(name).into()),
+        (_, Some(_), TableStatus::Deleting) => Err(source_table::no_table(name).into()),
         (_, Some(_), TableStatus::Creating) => {
             let why =
                 format!("Backups are being enabled for the table: {name}. Please retry later");
             Err(ApiError::dynamodb("ContinuousBackupsUnavailableException", why).into())
         }
-        (None, Some(kind), _) => source::begin(context, &table, kind).await.map(drop),
+        (None, Some(kind), _) => source_table::begin(context, &table, kind).await.map(drop),
         (Some(backup), Some(kind), _) => {
             let txn = Txn::new().require(&table).replace(
                 &backup,
-                &Backup {
+                &TableBackupRecord {
                     kind,
                     ..backup.record.clone()
                 },
@@ -123,7 +124,7 @@ async fn switch(
 /// A DynamoDB table that has point-in-time recovery enabled, with its continuous backup.
 pub(super) struct PitrEnabledTable {
     pub(super) table: TableRecord,
-    pub(super) backup: StoredRecord<Backup>,
+    pub(super) backup: StoredRecord<TableBackupRecord>,
     /// A timestamp that covers all of the table's writes acknowledged so far. A restore or export to that time waits until the
     /// archived change log reaches it.
     pub(super) present: UnixMillis,
@@ -139,7 +140,7 @@ impl PitrEnabledTable {
         context: &RequestContext<'_>,
         name: &str,
     ) -> Result<PitrEnabledTable, ApiError> {
-        let table = source::table(context, name).await?.record;
+        let table = source_table::table(context, name).await?.record;
         let backup = backup_of(context, &table)
             .await?
             .ok_or_else(|| not_enabled(name))?;
@@ -156,7 +157,7 @@ impl PitrEnabledTable {
         &self,
         requested: Option<UnixMillis>,
         code: &'static str,
-    ) -> Result<BackupPoint, ApiError> {
+    ) -> Result<BackupRestorePoint, ApiError> {
         let (earliest, _) = self.backup.record.window(UnixMillis::now());
         let point_in_time = requested.unwrap_or(self.present);
         // Some SDKs truncate timestamps to whole seconds, including the earliest restorable time that we reported.
@@ -167,7 +168,7 @@ impl PitrEnabledTable {
             );
             return Err(ApiError::dynamodb(code, why));
         }
-        Ok(BackupPoint {
+        Ok(BackupRestorePoint {
             backup: self.backup.id.clone(),
             table_name: self.backup.record.table_name.clone(),
             point_in_time: point_in_time.max(earliest),

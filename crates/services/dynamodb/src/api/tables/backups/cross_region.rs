@@ -4,15 +4,15 @@ use serde::de::DeserializeOwned;
 
 use quorate_base::{Arn, RegionName, Revision};
 use quorate_control::{CatalogError, StoredRecord};
-use quorate_kms::KeyError;
+use quorate_kms::KeyUseError;
 use quorate_neighbours::{NeighbourError, NeighbourRegion};
 
 use super::continuous::{PitrEnabledTable, not_enabled};
-use super::source::no_table;
+use super::source_table::no_table;
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::backups::cross_region::{BACKUP, CrossRegionPitrSource, RECOVERY};
-use crate::model::{Backup, BackupState};
+use crate::model::{BackupState, TableBackupRecord};
 
 /// A table or a backup of another region.
 pub(super) struct CrossRegionRestoreSource {
@@ -44,7 +44,7 @@ impl CrossRegionRestoreSource {
         let neighbour = NeighbourRegion::new(&context.region.links, &self.region);
         neighbour.ask(method, &id).await.map_err(|error| {
             if let NeighbourError::Failed(why) = &error
-                && KeyError::is_lock(why)
+                && KeyUseError::is_lock(why)
             {
                 return ApiError::validation(why);
             }
@@ -63,12 +63,12 @@ impl CrossRegionRestoreSource {
     pub(super) async fn backup(
         &self,
         context: &RequestContext<'_>,
-    ) -> Result<StoredRecord<Backup>, ApiError> {
+    ) -> Result<StoredRecord<TableBackupRecord>, ApiError> {
         let (table, id) = self
             .name
             .split_once("/backup/")
             .ok_or_else(|| ApiError::validation("Invalid Backup ARN"))?;
-        let found = self.ask::<Backup>(context, BACKUP, id).await?;
+        let found = self.ask::<TableBackupRecord>(context, BACKUP, id).await?;
         let found =
             found.filter(|found| found.table_name == table && found.state != BackupState::Deleting);
         found.map(unstored).ok_or_else(|| {
@@ -95,7 +95,7 @@ impl CrossRegionRestoreSource {
 }
 
 /// Wraps another region's backup record. It has no revision in this region's catalog, so no transaction may depend on it.
-fn unstored(record: Backup) -> StoredRecord<Backup> {
+fn unstored(record: TableBackupRecord) -> StoredRecord<TableBackupRecord> {
     StoredRecord {
         id: record.id(),
         revision: Revision::default(),

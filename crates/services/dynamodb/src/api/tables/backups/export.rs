@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::{Txn, retry};
-use quorate_dynamo_files::ItemEncoding;
+use quorate_dynamo_files::TypedItemEncoding;
 
 use crate::api::constraints::{JsonFields, required};
 use crate::api::context::{CatalogUpdateError, RequestContext};
@@ -13,10 +13,10 @@ use crate::api::error::ApiError;
 use crate::api::response::seconds;
 use crate::api::tables::backups::continuous::PitrEnabledTable;
 use crate::api::tables::backups::export_import::{
-    EXPORTS, ExportImportRequest, TEXT_CHARS_MAX, answer, new_id,
+    EXPORTS, ExportImportCommonParams, TEXT_CHARS_MAX, answer, new_id,
 };
 use crate::model::{
-    DAY_MS, Export, ExportImportJob, ExportImportTotals, ExportOrImport, IncrementalExport,
+    DAY_MS, ExportImportJob, ExportImportTotals, ExportOrImport, ExportSettings, IncrementalExport,
 };
 
 const BAD_TIME: &str = "InvalidExportTimeException";
@@ -27,10 +27,10 @@ pub(in crate::api::tables) async fn export(
     body: &Bytes,
 ) -> Result<Value, ApiError> {
     let name = required("TableArn", fields.table(context, "TableArn")?)?;
-    let request = ExportImportRequest::read(body, fields, fields, "S3Prefix")?;
+    let request = ExportImportCommonParams::read(body, fields, fields, "S3Prefix")?;
     let encoding = match fields.choice("ExportFormat", &["DYNAMODB_JSON", "ION"])? {
-        Some("ION") => ItemEncoding::Ion,
-        _ => ItemEncoding::Json,
+        Some("ION") => TypedItemEncoding::Ion,
+        _ => TypedItemEncoding::Json,
     };
     let sse_algorithm = fields
         .choice("S3SseAlgorithm", &["AES256", "KMS"])?
@@ -53,7 +53,7 @@ pub(in crate::api::tables) async fn export(
                 return Err(CatalogUpdateError::from(ApiError::dynamodb(BAD_TIME, why)));
             }
         }
-        let export = Export {
+        let export = ExportSettings {
             of,
             increment,
             encoding,
@@ -108,7 +108,7 @@ fn read_times(
 pub(super) fn response_fields(
     id: &str,
     transfer: &ExportImportJob,
-    export: &Export,
+    export: &ExportSettings,
     tally: Option<&ExportImportTotals>,
 ) -> Value {
     let tally = tally.filter(|tally| tally.failure.is_none());

@@ -102,12 +102,12 @@ impl ExportImportApiNames {
 }
 
 /// The request parameters that exports and imports share.
-pub(super) struct ExportImportRequest {
+pub(super) struct ExportImportCommonParams {
     token: Option<(String, String)>,
     place: S3Location,
 }
 
-impl ExportImportRequest {
+impl ExportImportCommonParams {
     /// Reads the parameters that exports and imports share. `place` is the structure with the S3 bucket's fields, and `prefix`
     /// names its key prefix field.
     pub(super) fn read(
@@ -115,7 +115,7 @@ impl ExportImportRequest {
         fields: &JsonFields<'_>,
         place: &JsonFields<'_>,
         prefix: &str,
-    ) -> Result<ExportImportRequest, ApiError> {
+    ) -> Result<ExportImportCommonParams, ApiError> {
         let bucket = place.text("S3Bucket")?.to_owned();
         if !is_bucket_name(&bucket) {
             return Err(ApiError::invalid(
@@ -125,7 +125,7 @@ impl ExportImportRequest {
         let token = fields
             .bounded("ClientToken", TEXT_CHARS_MAX)?
             .map(|token| request_token(&token, body));
-        Ok(ExportImportRequest {
+        Ok(ExportImportCommonParams {
             token: token.map(|token| (token.token, token.content)),
             place: S3Location {
                 bucket,

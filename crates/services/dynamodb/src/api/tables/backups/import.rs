@@ -4,18 +4,20 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 
 use quorate_control::{Txn, retry};
-use quorate_dynamo_files::{Compression, FileFormat, ItemEncoding};
+use quorate_dynamo_files::{Compression, FileFormat, TypedItemEncoding};
 
 use crate::api::constraints::{JsonFields, required};
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
-use crate::api::tables::backups::export_import::{ExportImportRequest, IMPORTS, answer, new_id};
-use crate::api::tables::backups::source::require_archive;
+use crate::api::tables::backups::export_import::{
+    ExportImportCommonParams, IMPORTS, answer, new_id,
+};
+use crate::api::tables::backups::source_table::require_archive;
 use crate::api::tables::create::{insert, requested_table};
 use crate::api::tables::describe::{billing_mode, table_description};
 use crate::model::{
-    Billing, ExportImportTotals, ExportOrImport, Import, InitialItemsSource, S3Location,
-    TableRecord,
+    ExportImportTotals, ExportOrImport, ImportSettings, NewTableDataSource, S3Location,
+    TableBillingMode, TableRecord,
 };
 
 /// The size limit of a `HeaderList`, which is kept in the catalog.
@@ -27,7 +29,8 @@ pub(in crate::api::tables) async fn import(
     body: &Bytes,
 ) -> Result<Value, ApiError> {
     let part = |name| required(name, fields.structure(name, name)?);
-    let request = ExportImportRequest::read(body, fields, &part("S3BucketSource")?, "S3KeyPrefix")?;
+    let request =
+        ExportImportCommonParams::read(body, fields, &part("S3BucketSource")?, "S3KeyPrefix")?;
     let format = read_format(fields)?;
     let compression = match fields.choice("InputCompressionType", &["GZIP", "ZSTD", "NONE"])? {
         Some("GZIP") => Compression::Gzip,
@@ -38,9 +41,9 @@ pub(in crate::api::tables) async fn import(
     fields.all_known()?;
     require_archive(context).await?;
     let id = new_id();
-    table.filling = Some(InitialItemsSource::Import(id.clone()));
+    table.filling = Some(NewTableDataSource::Import(id.clone()));
     let transfer = |table: &TableRecord| {
-        let import = Import {
+        let import = ImportSettings {
             table_name: name.to_owned(),
             table: table.clone(),
             format: format.clone(),
@@ -81,8 +84,8 @@ fn read_format(fields: &JsonFields<'_>) -> Result<FileFormat, ApiError> {
                 "InputFormatOptions can only be specified when InputFormat is CSV",
             ));
         }
-        ("ION", None) => return Ok(FileFormat::Typed(ItemEncoding::Ion)),
-        (_, None) => return Ok(FileFormat::Typed(ItemEncoding::Json)),
+        ("ION", None) => return Ok(FileFormat::Typed(TypedItemEncoding::Ion)),
+        (_, None) => return Ok(FileFormat::Typed(TypedItemEncoding::Json)),
     };
     let delimiter = csv
         .choice("Delimiter", &[",", ";", ":", "|", "\t", " "])?
@@ -108,7 +111,7 @@ fn read_format(fields: &JsonFields<'_>) -> Result<FileFormat, ApiError> {
 pub(super) fn response_fields(
     context: &RequestContext<'_>,
     place: &S3Location,
-    import: &Import,
+    import: &ImportSettings,
     tally: Option<&ExportImportTotals>,
 ) -> Value {
     let table = table_description(context, &import.table_name, &import.table);
@@ -134,7 +137,7 @@ pub(super) fn response_fields(
             "AttributeDefinitions": table["AttributeDefinitions"],
             "KeySchema": table["KeySchema"],
             "BillingMode": billing_mode(import.table.billing),
-            "ProvisionedThroughput": (import.table.billing == Billing::Provisioned).then_some(&table["ProvisionedThroughput"]),
+            "ProvisionedThroughput": (import.table.billing == TableBillingMode::Provisioned).then_some(&table["ProvisionedThroughput"]),
             "OnDemandThroughput": table["OnDemandThroughput"],
             "GlobalSecondaryIndexes": table["GlobalSecondaryIndexes"],
         },

@@ -7,4 +7,4 @@ pub(super) mod export_import;
 pub(super) mod import;
 pub(super) mod on_demand;
 pub(super) mod restore;
-mod source;
+mod source_table;

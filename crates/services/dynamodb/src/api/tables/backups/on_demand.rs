@@ -8,10 +8,12 @@ use crate::api::constraints::{JsonFields, check, required, split_subresource_arn
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::response::{page, present, seconds};
-use crate::api::tables::backups::source;
+use crate::api::tables::backups::source_table;
 use crate::api::tables::describe::{billing_mode, table_description};
 use crate::backups::{close, is_read};
-use crate::model::{Backup, BackupKind, BackupState, TableRecord, TableStatus, TtlStatus};
+use crate::model::{
+    BackupState, TableBackupOrigin, TableBackupRecord, TableRecord, TableStatus, TtlStatus,
+};
 
 const PAGE_MAX: usize = 100;
 
@@ -27,10 +29,10 @@ pub(in crate::api::tables) async fn create(
         violations.length(at, name, 3, 255);
     })?;
     let begin = || async {
-        source::begin(
+        source_table::begin(
             context,
-            &source::table(context, table).await?,
-            BackupKind::Asked(name.to_owned()),
+            &source_table::table(context, table).await?,
+            TableBackupOrigin::Asked(name.to_owned()),
         )
         .await
     };
@@ -38,17 +40,18 @@ pub(in crate::api::tables) async fn create(
 }
 
 /// Whether the API lists this backup. Continuous backups and those being deleted are hidden.
-fn is_visible(backup: &Backup) -> bool {
-    backup.state != BackupState::Deleting && !matches!(backup.kind, BackupKind::Continuous(_))
+fn is_visible(backup: &TableBackupRecord) -> bool {
+    backup.state != BackupState::Deleting
+        && !matches!(backup.kind, TableBackupOrigin::Continuous(_))
 }
 
 pub(super) async fn find(
     context: &RequestContext<'_>,
     arn: &str,
-) -> Result<StoredRecord<Backup>, ApiError> {
+) -> Result<StoredRecord<TableBackupRecord>, ApiError> {
     let (table, id) = split_subresource_arn(context, arn, "backup")
         .ok_or_else(|| ApiError::validation("Invalid Backup ARN"))?;
-    let found = context.catalog().read::<Backup>(id).await?;
+    let found = context.catalog().read::<TableBackupRecord>(id).await?;
     let found = found.filter(|found| found.record.table_name == table && is_visible(&found.record));
     found.ok_or_else(|| {
         ApiError::dynamodb(
@@ -75,7 +78,7 @@ pub(in crate::api::tables) async fn delete(
     fields.all_known()?;
     let deleted = retry(|| async {
         let backup = find(context, arn).await?;
-        if backup.record.kind == BackupKind::OfDeleted {
+        if backup.record.kind == TableBackupOrigin::OfDeleted {
             let why = format!(
                 "User is not allowed to delete the system backup with arn {arn}. It expires by itself"
             );
@@ -89,7 +92,7 @@ pub(in crate::api::tables) async fn delete(
             .into());
         }
         close(context.catalog(), &backup, BackupState::Deleting).await?;
-        Ok(Backup {
+        Ok(TableBackupRecord {
             state: BackupState::Deleting,
             ..backup.record
         })
@@ -110,7 +113,7 @@ pub(in crate::api::tables) async fn list(
     let limit = fields.count("Limit", PAGE_MAX)?;
     let after = fields.string("ExclusiveStartBackupArn")?;
     fields.all_known()?;
-    let all = context.catalog().list::<Backup>().await?;
+    let all = context.catalog().list::<TableBackupRecord>().await?;
     let wanted = all.iter().map(|stored| &stored.record).filter(|backup| {
         is_visible(backup)
             && table.is_none_or(|table| table == backup.table_name)
@@ -135,7 +138,7 @@ pub(in crate::api::tables) async fn list(
 }
 
 /// A backup's item count and size: as of its table's deletion, or else as of its newest full copy of the items.
-fn size(backup: &Backup) -> (u64, u64) {
+fn size(backup: &TableBackupRecord) -> (u64, u64) {
     let of_base = backup
         .chain
         .bases
@@ -144,9 +147,9 @@ fn size(backup: &Backup) -> (u64, u64) {
     backup.final_size.or(of_base).unwrap_or_default()
 }
 
-fn details(context: &RequestContext<'_>, backup: &Backup) -> Value {
+fn details(context: &RequestContext<'_>, backup: &TableBackupRecord) -> Value {
     let (kind, name) = match &backup.kind {
-        BackupKind::Asked(name) => ("USER", name.clone()),
+        TableBackupOrigin::Asked(name) => ("USER", name.clone()),
         _ => (
             "SYSTEM",
             format!("{}$DeletedTableBackup", backup.table_name),
@@ -167,7 +170,7 @@ fn details(context: &RequestContext<'_>, backup: &Backup) -> Value {
     }))
 }
 
-fn description(context: &RequestContext<'_>, backup: &Backup) -> Value {
+fn description(context: &RequestContext<'_>, backup: &TableBackupRecord) -> Value {
     let record = TableRecord {
         status: TableStatus::Active,
         ..backup.table.clone()

@@ -14,12 +14,13 @@ use crate::api::tables::backups::on_demand;
 use crate::api::tables::create::{GLOBAL_KEYS_MAX, insert};
 use crate::api::tables::describe::table_description;
 use crate::api::tables::request::{
-    IndexDefinitionRequest, KeySchemaElementRequest, SseRequest, ThroughputRequest, check_billing,
+    IndexDefinitionRequest, KeySchemaElementRequest, SseSpecificationParam, ThroughputParams,
+    check_billing,
 };
 use crate::api::tables::validation::{self, ThroughputOwner};
 use crate::model::{
-    Backup, BackupPoint, BackupState, Billing, IndexStatus, InitialItemsSource, KeyElement,
-    TableClass, TableRecord, Throughput,
+    BackupRestorePoint, BackupState, IndexStatus, KeySchemaEntry, NewTableDataSource,
+    TableBackupRecord, TableBillingMode, TableClass, TableRecord, ThroughputSettings,
 };
 
 pub(in crate::api::tables) async fn from_backup(
@@ -42,13 +43,13 @@ pub(in crate::api::tables) async fn from_backup(
             )
             .into());
         }
-        let from = BackupPoint {
+        let from = BackupRestorePoint {
             backup: backup.id.clone(),
             table_name: record.table_name.clone(),
             point_in_time: record.created_at(),
             region: far.as_ref().map(|far| far.region.clone()),
         };
-        let filling = InitialItemsSource::Restore {
+        let filling = NewTableDataSource::Restore {
             from,
             to_point_in_time: false,
             trouble: None,
@@ -89,11 +90,11 @@ pub(in crate::api::tables) async fn to_point_in_time(
             Some(far) => far.recoverable(context).await?,
             None => PitrEnabledTable::find(context, source).await?,
         };
-        let from = BackupPoint {
+        let from = BackupRestorePoint {
             region: far.as_ref().map(|far| far.region.clone()),
             ..source.point_in_time(point_in_time, "InvalidRestoreTimeException")?
         };
-        let filling = InitialItemsSource::Restore {
+        let filling = NewTableDataSource::Restore {
             from,
             to_point_in_time: true,
             trouble: None,
@@ -110,11 +111,11 @@ pub(in crate::api::tables) async fn to_point_in_time(
 struct RestoreTargetTable<'j> {
     name: &'j str,
     billing: Option<&'j str>,
-    provisioned: Option<ThroughputRequest>,
-    on_demand: Option<ThroughputRequest>,
+    provisioned: Option<ThroughputParams>,
+    on_demand: Option<ThroughputParams>,
     local: Option<Vec<IndexDefinitionRequest<'j>>>,
     global: Option<Vec<IndexDefinitionRequest<'j>>>,
-    sse: Option<SseRequest<'j>>,
+    sse: Option<SseSpecificationParam<'j>>,
 }
 
 impl<'j> RestoreTargetTable<'j> {
@@ -128,24 +129,24 @@ impl<'j> RestoreTargetTable<'j> {
         let target = RestoreTargetTable {
             name: required("TargetTableName", fields.table(context, "TargetTableName")?)?,
             billing: fields.string("BillingModeOverride")?,
-            provisioned: ThroughputRequest::of(
+            provisioned: ThroughputParams::of(
                 fields,
                 "ProvisionedThroughputOverride",
-                ThroughputRequest::PROVISIONED,
+                ThroughputParams::PROVISIONED,
             )?,
-            on_demand: ThroughputRequest::of(
+            on_demand: ThroughputParams::of(
                 fields,
                 "OnDemandThroughputOverride",
-                ThroughputRequest::ON_DEMAND,
+                ThroughputParams::ON_DEMAND,
             )?,
             local: IndexDefinitionRequest::read_list(fields, LOCAL, "LocalSecondaryIndex")?,
             global: IndexDefinitionRequest::read_list(fields, GLOBAL, "GlobalSecondaryIndex")?,
-            sse: SseRequest::read(fields, "SSESpecificationOverride")?,
+            sse: SseSpecificationParam::read(fields, "SSESpecificationOverride")?,
         };
         fields.all_known()?;
         let mut violations = ConstraintViolations::new();
         check_billing(target.billing, &mut violations);
-        ThroughputRequest::check_provisioned(target.provisioned, None, &mut violations);
+        ThroughputParams::check_provisioned(target.provisioned, None, &mut violations);
         for (name, list) in [(LOCAL, &target.local), (GLOBAL, &target.global)] {
             IndexDefinitionRequest::check_list(
                 name,
@@ -154,7 +155,7 @@ impl<'j> RestoreTargetTable<'j> {
                 &mut violations,
             );
         }
-        SseRequest::check(target.sse.as_ref(), &mut violations);
+        SseSpecificationParam::check(target.sse.as_ref(), &mut violations);
         violations.finish().map(|()| target)
     }
 
@@ -162,13 +163,13 @@ impl<'j> RestoreTargetTable<'j> {
         &self,
         context: &RequestContext<'_>,
         source: &TableRecord,
-        backup: &StoredRecord<Backup>,
-        filling: InitialItemsSource,
+        backup: &StoredRecord<TableBackupRecord>,
+        filling: NewTableDataSource,
     ) -> Result<Value, CatalogUpdateError> {
         context.require_key(source)?;
         let name = self.name;
         let is_far =
-            matches!(&filling, InitialItemsSource::Restore { from, .. } if from.region.is_some());
+            matches!(&filling, NewTableDataSource::Restore { from, .. } if from.region.is_some());
         if is_far && self.sse.is_none() {
             return Err(ApiError::validation("Invalid Request: sseSpecificationOverride must be provided for cross-region restores").into());
         }
@@ -188,7 +189,7 @@ impl<'j> RestoreTargetTable<'j> {
                     json!({ "TableDescription": table_description(context, name, &record) }),
                 );
             }
-            Some(Some(InitialItemsSource::Restore { from, .. })) => {
+            Some(Some(NewTableDataSource::Restore { from, .. })) => {
                 let arn = context.backup_arn(&from.table_name, &from.backup);
                 (
                     "TableInUseException",
@@ -208,29 +209,28 @@ impl<'j> RestoreTargetTable<'j> {
         &self,
         context: &RequestContext<'_>,
         source: &TableRecord,
-        filling: InitialItemsSource,
+        filling: NewTableDataSource,
     ) -> Result<TableRecord, ApiError> {
         let billing = match self.billing {
-            Some("PAY_PER_REQUEST") => Billing::PayPerRequest,
-            Some(_) => Billing::Provisioned,
+            Some("PAY_PER_REQUEST") => TableBillingMode::PayPerRequest,
+            Some(_) => TableBillingMode::Provisioned,
             None => source.billing,
         };
-        let throughput =
-            |owner: ThroughputOwner<'_>, had: &Throughput, provisioned, on_demand| match (
-                provisioned,
-                on_demand,
-            ) {
-                (None, None) if billing == source.billing => Ok(Throughput {
-                    increased_at: None,
-                    decreased_at: None,
-                    ..had.clone()
-                }),
-                _ => validation::created(owner, billing, provisioned, on_demand, None),
-            };
+        let throughput = |owner: ThroughputOwner<'_>,
+                          had: &ThroughputSettings,
+                          provisioned,
+                          on_demand| match (provisioned, on_demand) {
+            (None, None) if billing == source.billing => Ok(ThroughputSettings {
+                increased_at: None,
+                decreased_at: None,
+                ..had.clone()
+            }),
+            _ => validation::created(owner, billing, provisioned, on_demand, None),
+        };
         let now = UnixMillis::now();
         let mut record = TableRecord {
             billing,
-            on_demand_since: (billing == Billing::PayPerRequest).then_some(now),
+            on_demand_since: (billing == TableBillingMode::PayPerRequest).then_some(now),
             throughput: throughput(
                 ThroughputOwner::Table,
                 &source.throughput,
@@ -280,7 +280,7 @@ impl<'j> RestoreTargetTable<'j> {
 fn keep_named<I>(
     indexes: &mut Vec<I>,
     requested: Option<&[IndexDefinitionRequest<'_>]>,
-    parts: impl Fn(&I) -> (&String, &Vec<KeyElement>),
+    parts: impl Fn(&I) -> (&String, &Vec<KeySchemaEntry>),
 ) -> Result<(), ApiError> {
     let Some(requested) = requested else {
         return Ok(());

@@ -2,7 +2,7 @@
 //! to the other regions.
 
 use quorate_base::UnixMillis;
-use quorate_control::{LinkError, Txn, retry};
+use quorate_control::{RegionLinkError, Txn, retry};
 use quorate_dynamo_global::{RegionalReplica, ReplicaLifecycle, ReplicationError};
 use quorate_dynamo_store::RegionalReplicaId;
 
@@ -12,8 +12,10 @@ use crate::api::tables::delete::protected;
 use crate::api::tables::replicas::request::{
     ReplicaUpdateAction, ReplicaUpdateKind, ReplicaUpdatesRequest,
 };
-use crate::global::{POLL, RemoteRegionStatus};
-use crate::model::{Billing, GlobalTableState, StreamView, TableRecord, TableStatus};
+use crate::global_tables::{POLL, RemoteTablePrecheck};
+use crate::model::{
+    GlobalTableState, StreamImageSelection, TableBillingMode, TableRecord, TableStatus,
+};
 
 /// Changes the replicas, and returns the table as the answer shows it.
 pub(in crate::api::tables) async fn update(
@@ -24,7 +26,7 @@ pub(in crate::api::tables) async fn update(
     request.check(&context.region.name)?;
     let changed = retry(|| async {
         let read = context.table(name).await?;
-        let change = ReplicaChange {
+        let change = ReplicaUpdateContext {
             context,
             name,
             request,
@@ -54,7 +56,12 @@ pub(in crate::api::tables) fn check_settings(
     if record.global.is_none() {
         return Ok(());
     }
-    if (before.billing, record.billing) == (Billing::PayPerRequest, Billing::Provisioned) {
+    if (before.billing, record.billing)
+        == (
+            TableBillingMode::PayPerRequest,
+            TableBillingMode::Provisioned,
+        )
+    {
         return Err(not_scaled());
     }
     check_fit(record, record.is_strong())?;
@@ -117,7 +124,7 @@ fn wrong_count() -> ApiError {
     )
 }
 
-struct ReplicaChange<'a> {
+struct ReplicaUpdateContext<'a> {
     context: &'a RequestContext<'a>,
     name: &'a str,
     request: &'a ReplicaUpdatesRequest,
@@ -125,7 +132,7 @@ struct ReplicaChange<'a> {
     now: UnixMillis,
 }
 
-impl ReplicaChange<'_> {
+impl ReplicaUpdateContext<'_> {
     /// Validates the requested changes of the table's replicas, and returns the table's record with them applied.
     fn apply(&self) -> Result<TableRecord, ApiError> {
         let is_strong = self.check_mode()?;
@@ -143,7 +150,7 @@ impl ReplicaChange<'_> {
         }
         if !is_strong && record.taps.open_stream().is_none() {
             record.taps.begin_stream(
-                StreamView {
+                StreamImageSelection {
                     old: true,
                     new: true,
                 },
@@ -177,7 +184,7 @@ impl ReplicaChange<'_> {
             .actions
             .iter()
             .any(|action| matches!(action.verb, ReplicaUpdateKind::Create));
-        if adds && record.billing == Billing::Provisioned && !indexes.all(is_scaled) {
+        if adds && record.billing == TableBillingMode::Provisioned && !indexes.all(is_scaled) {
             return Err(not_scaled());
         }
         check_fit(&record, is_strong)?;
@@ -363,14 +370,14 @@ impl ReplicaChange<'_> {
     async fn inspect(
         &self,
         ReplicaUpdateAction { region, .. }: &ReplicaUpdateAction,
-    ) -> Result<RemoteRegionStatus, ApiError> {
+    ) -> Result<RemoteTablePrecheck, ApiError> {
         let links = &self.context.region.links;
         let why = match links
-            .call::<_, Result<RemoteRegionStatus, ReplicationError>>(region, POLL, &self.name)
+            .call::<_, Result<RemoteTablePrecheck, ReplicationError>>(region, POLL, &self.name)
             .await
         {
             Ok(Ok(polled)) => return Ok(polled),
-            Err(LinkError::Missing(_) | LinkError::GivenUp(_)) => {
+            Err(RegionLinkError::Missing(_) | RegionLinkError::GivenUp(_)) => {
                 return Err(ApiError::validation(format!(
                     "Region {region} is not supported. The latest version of global tables are only supported in the \
                      following regions: [{}]",

@@ -4,7 +4,7 @@ use crate::api::constraints::{ConstraintViolations, JsonFields, ParameterPath};
 use crate::api::error::ApiError;
 use crate::api::tables::request::keys::{KeySchemaElementRequest, check_keys, read_keys};
 use crate::api::tables::request::projection::ProjectionRequest;
-use crate::api::tables::request::throughput::ThroughputRequest;
+use crate::api::tables::request::throughput::ThroughputParams;
 
 const NAME_LENGTH_MIN: usize = 3;
 const NAME_LENGTH_MAX: usize = 255;
@@ -15,9 +15,9 @@ pub(in crate::api::tables) struct IndexDefinitionRequest<'j> {
     pub(in crate::api::tables) name: Option<&'j str>,
     pub(in crate::api::tables) keys: Option<Vec<KeySchemaElementRequest<'j>>>,
     pub(in crate::api::tables) projection: Option<ProjectionRequest<'j>>,
-    pub(in crate::api::tables) provisioned: Option<ThroughputRequest>,
-    pub(in crate::api::tables) on_demand: Option<ThroughputRequest>,
-    pub(in crate::api::tables) warm: Option<ThroughputRequest>,
+    pub(in crate::api::tables) provisioned: Option<ThroughputParams>,
+    pub(in crate::api::tables) on_demand: Option<ThroughputParams>,
+    pub(in crate::api::tables) warm: Option<ThroughputParams>,
 }
 
 impl<'j> IndexDefinitionRequest<'j> {
@@ -29,9 +29,9 @@ impl<'j> IndexDefinitionRequest<'j> {
             name: fields.string("IndexName")?,
             keys: read_keys(fields)?,
             projection: ProjectionRequest::read(fields)?,
-            provisioned: ThroughputRequest::provisioned(fields)?,
-            on_demand: ThroughputRequest::on_demand(fields)?,
-            warm: ThroughputRequest::warm(fields)?,
+            provisioned: ThroughputParams::provisioned(fields)?,
+            on_demand: ThroughputParams::on_demand(fields)?,
+            warm: ThroughputParams::warm(fields)?,
         })
     }
 
@@ -63,7 +63,7 @@ impl<'j> IndexDefinitionRequest<'j> {
         if let Some(request) = &self.projection {
             request.check(&projection, violations);
         }
-        ThroughputRequest::check_provisioned(self.provisioned, Some(here), violations);
+        ThroughputParams::check_provisioned(self.provisioned, Some(here), violations);
     }
 
     /// Validates a list of index definitions against AWS's API model.

@@ -4,7 +4,7 @@ use quorate_dynamo_lang::ScalarType;
 
 use crate::api::constraints::{ConstraintViolations, JsonFields, ParameterPath};
 use crate::api::error::ApiError;
-use crate::model::{AttributeDefinition, KeyElement, KeyRole};
+use crate::model::{AttributeDefinition, KeyRole, KeySchemaEntry};
 
 const NAME_LENGTH_MAX: usize = 255;
 const TYPES: [&str; 3] = ["B", "N", "S"];
@@ -40,8 +40,8 @@ pub(in crate::api::tables) struct KeySchemaElementRequest<'j> {
 
 impl KeySchemaElementRequest<'_> {
     /// The key schema element. Call it only after the request was validated against AWS's API model.
-    pub(in crate::api::tables) fn element(&self) -> KeyElement {
-        KeyElement {
+    pub(in crate::api::tables) fn element(&self) -> KeySchemaEntry {
+        KeySchemaEntry {
             name: self.name.unwrap_or_default().to_owned(),
             role: match self.role {
                 Some("RANGE") => KeyRole::Range,

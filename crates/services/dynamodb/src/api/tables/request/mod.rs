@@ -15,6 +15,6 @@ pub(super) use keys::{
 };
 pub(super) use projection::ProjectionRequest;
 pub(super) use settings::{
-    SseRequest, StreamSpecificationRequest, TagRequest, check_billing, read_tags,
+    SseSpecificationParam, StreamSpecificationRequest, TagParam, check_billing, read_tags,
 };
-pub(super) use throughput::ThroughputRequest;
+pub(super) use throughput::ThroughputParams;

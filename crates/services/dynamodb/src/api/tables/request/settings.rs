@@ -19,21 +19,21 @@ pub(in crate::api::tables) fn check_billing(
 
 /// `SSESpecification`.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::api::tables) struct SseRequest<'j> {
+pub(in crate::api::tables) struct SseSpecificationParam<'j> {
     pub(in crate::api::tables) enabled: Option<bool>,
     pub(in crate::api::tables) kind: Option<&'j str>,
     pub(in crate::api::tables) key: Option<&'j str>,
 }
 
-impl<'j> SseRequest<'j> {
+impl<'j> SseSpecificationParam<'j> {
     pub(in crate::api::tables) fn read(
         fields: &JsonFields<'j>,
         name: &str,
-    ) -> Result<Option<SseRequest<'j>>, ApiError> {
+    ) -> Result<Option<SseSpecificationParam<'j>>, ApiError> {
         let Some(fields) = fields.structure(name, "SSESpecification")? else {
             return Ok(None);
         };
-        Ok(Some(SseRequest {
+        Ok(Some(SseSpecificationParam {
             enabled: fields.boolean("Enabled")?,
             kind: fields.string("SSEType")?,
             key: fields.string("KMSMasterKeyId")?,
@@ -41,7 +41,7 @@ impl<'j> SseRequest<'j> {
     }
 
     pub(in crate::api::tables) fn check(
-        sse: Option<&SseRequest<'_>>,
+        sse: Option<&SseSpecificationParam<'_>>,
         violations: &mut ConstraintViolations,
     ) {
         if let Some(kind) = sse.and_then(|sse| sse.kind) {
@@ -86,7 +86,7 @@ impl<'j> StreamSpecificationRequest<'j> {
 
 /// One of `Tags`.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::api::tables) struct TagRequest<'j> {
+pub(in crate::api::tables) struct TagParam<'j> {
     pub(in crate::api::tables) key: Option<&'j str>,
     pub(in crate::api::tables) value: Option<&'j str>,
 }
@@ -94,12 +94,12 @@ pub(in crate::api::tables) struct TagRequest<'j> {
 /// Reads `Tags`.
 pub(in crate::api::tables) fn read_tags<'j>(
     fields: &JsonFields<'j>,
-) -> Result<Option<Vec<TagRequest<'j>>>, ApiError> {
+) -> Result<Option<Vec<TagParam<'j>>>, ApiError> {
     let Some(list) = fields.structures("Tags", "Tag")? else {
         return Ok(None);
     };
     let one = |fields: &JsonFields<'j>| {
-        Ok(TagRequest {
+        Ok(TagParam {
             key: fields.string("Key")?,
             value: fields.string("Value")?,
         })

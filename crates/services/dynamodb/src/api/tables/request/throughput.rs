@@ -5,12 +5,12 @@ use crate::api::error::ApiError;
 
 /// A request's read and write capacity units, before they are validated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::api::tables) struct ThroughputRequest {
+pub(in crate::api::tables) struct ThroughputParams {
     pub(in crate::api::tables) read: Option<i64>,
     pub(in crate::api::tables) write: Option<i64>,
 }
 
-impl ThroughputRequest {
+impl ThroughputParams {
     /// The fields of `OnDemandThroughput`.
     pub(in crate::api::tables) const ON_DEMAND: (&str, &str) =
         ("MaxReadRequestUnits", "MaxWriteRequestUnits");
@@ -22,38 +22,38 @@ impl ThroughputRequest {
     /// `ProvisionedThroughput`.
     pub(in crate::api::tables) fn provisioned(
         fields: &JsonFields<'_>,
-    ) -> Result<Option<ThroughputRequest>, ApiError> {
-        ThroughputRequest::of(
+    ) -> Result<Option<ThroughputParams>, ApiError> {
+        ThroughputParams::of(
             fields,
             "ProvisionedThroughput",
-            ThroughputRequest::PROVISIONED,
+            ThroughputParams::PROVISIONED,
         )
     }
 
     /// `OnDemandThroughput`.
     pub(in crate::api::tables) fn on_demand(
         fields: &JsonFields<'_>,
-    ) -> Result<Option<ThroughputRequest>, ApiError> {
-        ThroughputRequest::of(fields, "OnDemandThroughput", ThroughputRequest::ON_DEMAND)
+    ) -> Result<Option<ThroughputParams>, ApiError> {
+        ThroughputParams::of(fields, "OnDemandThroughput", ThroughputParams::ON_DEMAND)
     }
 
     /// `WarmThroughput`.
     pub(in crate::api::tables) fn warm(
         fields: &JsonFields<'_>,
-    ) -> Result<Option<ThroughputRequest>, ApiError> {
+    ) -> Result<Option<ThroughputParams>, ApiError> {
         let names = ("ReadUnitsPerSecond", "WriteUnitsPerSecond");
-        ThroughputRequest::of(fields, "WarmThroughput", names)
+        ThroughputParams::of(fields, "WarmThroughput", names)
     }
 
     pub(in crate::api::tables) fn of(
         fields: &JsonFields<'_>,
         name: &str,
         (read, write): (&str, &str),
-    ) -> Result<Option<ThroughputRequest>, ApiError> {
+    ) -> Result<Option<ThroughputParams>, ApiError> {
         let Some(fields) = fields.structure(name, name)? else {
             return Ok(None);
         };
-        Ok(Some(ThroughputRequest {
+        Ok(Some(ThroughputParams {
             read: fields.long(read)?,
             write: fields.long(write)?,
         }))
@@ -61,7 +61,7 @@ impl ThroughputRequest {
 
     /// Validates provisioned throughput against AWS's API model; `at` is the path of the enclosing structure.
     pub(in crate::api::tables) fn check_provisioned(
-        units: Option<ThroughputRequest>,
+        units: Option<ThroughputParams>,
         at: Option<&ParameterPath<'_>>,
         violations: &mut ConstraintViolations,
     ) {

@@ -8,13 +8,13 @@ use http::{HeaderMap, Method};
 use quorate_base::{AccountId, UnixMillis};
 use quorate_control::Catalog;
 use quorate_region::transport::RpcClient;
-use quorate_region::{CertificateAuthority, ProcessIdentity, RegionMap};
-use quorate_wire::service::{AwsService, VerifiedCall};
+use quorate_region::{CertificateAuthority, InitialRegionLayout, ProcessIdentity};
+use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 use serde_json::{Value, json};
 
 use crate::api::{DynamoDbRegion, DynamoDbService, EmptyTableStats};
 use crate::controller::{ReplicaPlacer, decide_table};
-use crate::model::{IdCounter, PartitionRecord, PartitionState, TableRecord};
+use crate::model::{PartitionRecord, PartitionState, TableNumberCounters, TableRecord};
 use crate::routing::{PartitionClient, RoutingTable};
 use crate::throttle::ThroughputLimiter;
 
@@ -33,7 +33,7 @@ impl ApiFixture {
             tables_per_key: false,
             scales_writes: |_, _, _| false,
             numbering: Default::default(),
-            links: quorate_control::RegionLinks::new(catalog.view().clone()),
+            links: quorate_control::CrossRegionCaller::new(catalog.view().clone()),
             name: "us-east-1".parse().unwrap(),
             catalog: catalog.clone(),
             calls: Arc::new(calls(&catalog)),
@@ -52,7 +52,7 @@ impl ApiFixture {
         let mut headers = HeaderMap::new();
         let target = format!("DynamoDB_20120810.{operation}");
         headers.insert("x-amz-target", target.parse().unwrap());
-        let call = VerifiedCall {
+        let call = AuthenticatedApiCall {
             region: "us-east-1".parse().unwrap(),
             account: AccountId::default(),
             access_key: "AKIATEST".into(),
@@ -110,7 +110,7 @@ impl ApiFixture {
                 let decision = decide_table(&table, &own, &placement, later);
                 if !decision.is_empty() {
                     quiet = false;
-                    let counter = self.catalog.read(IdCounter::ID).await.unwrap();
+                    let counter = self.catalog.read(TableNumberCounters::ID).await.unwrap();
                     let txn = decision.txn(&table, counter.as_ref());
                     self.catalog.commit(txn).await.unwrap();
                 }
@@ -153,7 +153,7 @@ impl ApiFixture {
 
 /// A partition client that routes by the catalog. No nodes run in these tests.
 fn calls(catalog: &Catalog) -> PartitionClient {
-    let map = RegionMap {
+    let map = InitialRegionLayout {
         region: "us-east-1".parse().unwrap(),
         nodes: Vec::new(),
     };

@@ -4,33 +4,33 @@ use quorate_base::UnixMillis;
 
 use crate::api::error::ApiError;
 use crate::api::tables::describe::{decreases_today, warm_units};
-use crate::api::tables::request::ThroughputRequest;
-use crate::api::tables::update::{TableUpdate, busy};
+use crate::api::tables::request::ThroughputParams;
+use crate::api::tables::update::{UpdateTableContext, busy};
 use crate::api::tables::validation::{ThroughputOwner, bounds, on_demand, warm};
-use crate::model::{Billing, IndexStatus, TableRecord, Throughput};
+use crate::model::{IndexStatus, TableBillingMode, TableRecord, ThroughputSettings};
 
 /// Throughput can be lowered this many times a day, and after that once an hour.
 const DECREASES_FREE: u32 = 4;
 const HOUR_MS: u64 = 60 * 60 * 1000;
 
-impl TableUpdate<'_> {
+impl UpdateTableContext<'_> {
     /// Changes the billing mode and the table's own throughput. The index throughput that a new billing mode requires is checked
     /// here, but applied later with the other index changes.
     pub(super) fn change_billing(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         let request = self.request;
         let before = record.billing;
         let requested = match request.billing {
-            Some("PROVISIONED") => Some(Billing::Provisioned),
-            Some(_) => Some(Billing::PayPerRequest),
+            Some("PROVISIONED") => Some(TableBillingMode::Provisioned),
+            Some(_) => Some(TableBillingMode::PayPerRequest),
             None => None,
         };
         let billing = requested.unwrap_or(before);
-        if billing == Billing::PayPerRequest && request.provisioned.is_some() {
+        if billing == TableBillingMode::PayPerRequest && request.provisioned.is_some() {
             return Err(ApiError::invalid(
                 "Neither ReadCapacityUnits nor WriteCapacityUnits can be specified when BillingMode is PAY_PER_REQUEST",
             ));
         }
-        if requested == Some(Billing::Provisioned) && request.provisioned.is_none() {
+        if requested == Some(TableBillingMode::Provisioned) && request.provisioned.is_none() {
             return Err(ApiError::invalid(
                 "ProvisionedThroughput must be specified when BillingMode is PROVISIONED",
             ));
@@ -39,8 +39,12 @@ impl TableUpdate<'_> {
             busy(record);
         }
         match (before, billing) {
-            (Billing::PayPerRequest, Billing::Provisioned) => self.to_provisioned(record)?,
-            (Billing::Provisioned, Billing::PayPerRequest) => self.to_on_demand(record),
+            (TableBillingMode::PayPerRequest, TableBillingMode::Provisioned) => {
+                self.to_provisioned(record)?
+            }
+            (TableBillingMode::Provisioned, TableBillingMode::PayPerRequest) => {
+                self.to_on_demand(record)
+            }
             _ => {
                 if let Some(units) = request.provisioned {
                     set_provisioned(
@@ -91,7 +95,7 @@ impl TableUpdate<'_> {
                 missing.join(",")
             )));
         }
-        record.billing = Billing::Provisioned;
+        record.billing = TableBillingMode::Provisioned;
         if let Some(units) = self.request.provisioned {
             let (read, write) = bounds(ThroughputOwner::Table, units)?;
             record.throughput.read = read;
@@ -107,7 +111,7 @@ impl TableUpdate<'_> {
 
     /// Switches from provisioned to on-demand billing, and clears the provisioned throughput.
     fn to_on_demand(&self, record: &mut TableRecord) {
-        record.billing = Billing::PayPerRequest;
+        record.billing = TableBillingMode::PayPerRequest;
         record.on_demand_since = Some(self.now);
         release(&mut record.throughput);
         for index in &mut record.global_indexes {
@@ -120,14 +124,14 @@ impl TableUpdate<'_> {
 }
 
 /// Clears the provisioned throughput. The warm throughput is preserved.
-fn release(throughput: &mut Throughput) {
+fn release(throughput: &mut ThroughputSettings) {
     keep_warm(throughput);
     throughput.read = 0;
     throughput.write = 0;
 }
 
 /// Preserves the warm throughput, which never decreases.
-fn keep_warm(throughput: &mut Throughput) {
+fn keep_warm(throughput: &mut ThroughputSettings) {
     throughput.warm_read = throughput.warm_read.max(Some(throughput.read));
     throughput.warm_write = throughput.warm_write.max(Some(throughput.write));
 }
@@ -135,8 +139,8 @@ fn keep_warm(throughput: &mut Throughput) {
 /// Changes provisioned throughput and notes when.
 pub(super) fn set_provisioned(
     owner: ThroughputOwner<'_>,
-    units: ThroughputRequest,
-    throughput: &mut Throughput,
+    units: ThroughputParams,
+    throughput: &mut ThroughputSettings,
     now: UnixMillis,
 ) -> Result<(), ApiError> {
     let (read, write) = bounds(owner, units)?;
@@ -163,8 +167,8 @@ pub(super) fn set_provisioned(
     Ok(())
 }
 
-fn unchanged(owner: ThroughputOwner<'_>, throughput: &Throughput) -> ApiError {
-    let Throughput { read, write, .. } = throughput;
+fn unchanged(owner: ThroughputOwner<'_>, throughput: &ThroughputSettings) -> ApiError {
+    let ThroughputSettings { read, write, .. } = throughput;
     // AWS's error message calls a GSI "the index" the first time, and "index" afterwards.
     let (which, whose) = match owner {
         ThroughputOwner::Table => (String::from("the table"), String::from("the table")),

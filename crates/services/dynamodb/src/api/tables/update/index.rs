@@ -5,23 +5,23 @@ use quorate_dynamo_lang::ScalarType;
 use crate::api::error::ApiError;
 use crate::api::tables::describe::warm_units;
 use crate::api::tables::request::{
-    IndexDefinitionRequest, KeySchemaElementRequest, ThroughputRequest,
+    IndexDefinitionRequest, KeySchemaElementRequest, ThroughputParams,
 };
 use crate::api::tables::update::billing::set_provisioned;
-use crate::api::tables::update::{TableUpdate, busy};
+use crate::api::tables::update::{UpdateTableContext, busy};
 use crate::api::tables::validation::{
-    GLOBAL_MAX, TableDraft, ThroughputOwner, attributes, bounds, keys_are_defined, on_demand,
-    one_global, projected, warm,
+    GLOBAL_MAX, IndexValidationContext, ThroughputOwner, attributes, bounds, keys_are_defined,
+    on_demand, one_global, projected, warm,
 };
 use crate::model::{
-    AttributeDefinition, Billing, IndexBackfillMethod, IndexNumber, IndexStatus, KeyElement,
-    TableRecord,
+    AttributeDefinition, IndexBackfillMethod, IndexNumber, IndexStatus, KeySchemaEntry,
+    TableBillingMode, TableRecord,
 };
 
 /// The largest number of units that AWS accepts for an index.
 const UNITS_MAX: i64 = 1_000_000_000_000;
 
-impl TableUpdate<'_> {
+impl UpdateTableContext<'_> {
     /// Applies each requested GSI creation, update or deletion to the record.
     pub(super) fn change_indexes(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         let switched = self.request.billing.is_some();
@@ -46,7 +46,7 @@ impl TableUpdate<'_> {
         record: &mut TableRecord,
     ) -> Result<(), ApiError> {
         let name = request.name.unwrap_or_default();
-        let huge = |units: ThroughputRequest| {
+        let huge = |units: ThroughputParams| {
             let mut both = [units.read, units.write].into_iter().flatten();
             both.any(|value| value > UNITS_MAX)
         };
@@ -61,7 +61,7 @@ impl TableUpdate<'_> {
         let index = &mut record.global_indexes[at];
         let throughput = &mut index.throughput;
         match (billing, request.provisioned) {
-            (Billing::PayPerRequest, Some(_)) => {
+            (TableBillingMode::PayPerRequest, Some(_)) => {
                 return Err(ApiError::invalid(format_args!(
                     "The only Updates for index: {name} when TableThroughputMode is PAY_PER_REQUEST can be to \
                      OnDemandThroughput, WarmThroughput"
@@ -69,10 +69,10 @@ impl TableUpdate<'_> {
             }
             // `set_provisioned` refuses a GSI throughput that equals the current one. After a switch to provisioned billing the GSI
             // has no throughput yet, so the next match arm skips that check.
-            (Billing::Provisioned, Some(units)) if !switched || throughput.read > 0 => {
+            (TableBillingMode::Provisioned, Some(units)) if !switched || throughput.read > 0 => {
                 set_provisioned(ThroughputOwner::Index(name), units, throughput, self.now)?;
             }
-            (Billing::Provisioned, Some(units)) => {
+            (TableBillingMode::Provisioned, Some(units)) => {
                 (throughput.read, throughput.write) = bounds(ThroughputOwner::Index(name), units)?;
             }
             (_, None) => {}
@@ -101,7 +101,7 @@ impl TableUpdate<'_> {
             ));
         }
         let given = self.definitions(name)?;
-        let keys: Vec<KeyElement> = request
+        let keys: Vec<KeySchemaEntry> = request
             .keys
             .iter()
             .flatten()
@@ -117,7 +117,7 @@ impl TableUpdate<'_> {
             ));
         }
         throughput_fits(name, record.billing, request.provisioned)?;
-        let unfinished = TableDraft {
+        let unfinished = IndexValidationContext {
             attributes: &given,
             keys: &record.keys,
             billing: record.billing,
@@ -190,14 +190,14 @@ impl TableUpdate<'_> {
 /// Validates the throughput of an added GSI, with the error messages of `UpdateTable`.
 fn throughput_fits(
     name: &str,
-    billing: Billing,
-    provisioned: Option<ThroughputRequest>,
+    billing: TableBillingMode,
+    provisioned: Option<ThroughputParams>,
 ) -> Result<(), ApiError> {
     match (billing, provisioned) {
-        (Billing::Provisioned, None) => Err(ApiError::invalid(format_args!(
+        (TableBillingMode::Provisioned, None) => Err(ApiError::invalid(format_args!(
             "Both ReadCapacityUnits and WriteCapacityUnits must be specified for index: {name}"
         ))),
-        (Billing::PayPerRequest, Some(_)) => Err(ApiError::invalid(format_args!(
+        (TableBillingMode::PayPerRequest, Some(_)) => Err(ApiError::invalid(format_args!(
             "Neither ReadCapacityUnits nor WriteCapacityUnits can be specified for index: {name} when BillingMode is \
              PAY_PER_REQUEST"
         ))),
@@ -207,7 +207,7 @@ fn throughput_fits(
 
 /// Adds the definitions of a new key's attributes to the table. The request's other definitions are ignored, as with AWS.
 fn define(
-    keys: &[KeyElement],
+    keys: &[KeySchemaEntry],
     given: &[AttributeDefinition],
     record: &mut TableRecord,
 ) -> Result<(), ApiError> {

@@ -1,6 +1,6 @@
 //! `UpdateTable`: one change of a table at a time.
 //!
-//! A request is first checked for consistency (`combination`), then against the table: its state, billing and throughput, and
+//! A request is first checked for consistency (`allowed_combinations`), then against the table: its state, billing and throughput, and
 //! indexes. All of it is pure. The result is the desired record, which the controller then acts on.
 
 mod allowed_combinations;
@@ -40,7 +40,7 @@ pub(super) async fn update(
     }
     let record = retry(|| async {
         let read = context.table(name).await?;
-        let change = TableUpdate {
+        let change = UpdateTableContext {
             context,
             name,
             request: &request,
@@ -64,14 +64,14 @@ pub(super) async fn update(
 }
 
 /// An `UpdateTable` request, with the context needed to apply it to the table's catalog record.
-struct TableUpdate<'a> {
+struct UpdateTableContext<'a> {
     context: &'a RequestContext<'a>,
     name: &'a str,
     request: &'a UpdateTableRequest<'a>,
     now: UnixMillis,
 }
 
-impl TableUpdate<'_> {
+impl UpdateTableContext<'_> {
     /// Validates the `UpdateTable` request against the table, and returns the table's updated record.
     fn apply(&self, table: &TableRecord) -> Result<TableRecord, ApiError> {
         self.check_state(table)?;

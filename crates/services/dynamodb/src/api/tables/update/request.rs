@@ -6,8 +6,9 @@ use crate::api::constraints::{
 use crate::api::error::ApiError;
 use crate::api::tables::replicas::ReplicaUpdatesRequest;
 use crate::api::tables::request::{
-    AttributeDefinitionRequest, IndexDefinitionRequest, SseRequest, StreamSpecificationRequest,
-    ThroughputRequest, check_attributes, check_billing, check_index_name, read_attributes,
+    AttributeDefinitionRequest, IndexDefinitionRequest, SseSpecificationParam,
+    StreamSpecificationRequest, ThroughputParams, check_attributes, check_billing,
+    check_index_name, read_attributes,
 };
 
 /// The most elements parsed in a GSI's key schema. Four partition and four sort keys are valid; the excess allows a precise
@@ -19,14 +20,14 @@ pub(super) struct UpdateTableRequest<'j> {
     pub(super) table_name: Option<&'j str>,
     pub(super) attributes: Option<Vec<AttributeDefinitionRequest<'j>>>,
     pub(super) billing: Option<&'j str>,
-    pub(super) provisioned: Option<ThroughputRequest>,
-    pub(super) indexes: Option<Vec<IndexUpdate<'j>>>,
+    pub(super) provisioned: Option<ThroughputParams>,
+    pub(super) indexes: Option<Vec<GlobalIndexUpdateRequest<'j>>>,
     pub(super) stream: Option<StreamSpecificationRequest<'j>>,
-    pub(super) sse: Option<SseRequest<'j>>,
+    pub(super) sse: Option<SseSpecificationParam<'j>>,
     pub(super) class: Option<&'j str>,
     pub(super) deletion_protection: Option<bool>,
-    pub(super) on_demand: Option<ThroughputRequest>,
-    pub(super) warm: Option<ThroughputRequest>,
+    pub(super) on_demand: Option<ThroughputParams>,
+    pub(super) warm: Option<ThroughputParams>,
     pub(super) replicas: Option<ReplicaUpdatesRequest>,
     pub(super) disassociation_protection: Option<bool>,
 }
@@ -34,14 +35,14 @@ pub(super) struct UpdateTableRequest<'j> {
 /// One entry of `GlobalSecondaryIndexUpdates`, which must have exactly one action. An update is parsed as an index without keys
 /// and projection, and a deletion as one with only a name.
 #[derive(Debug)]
-pub(super) struct IndexUpdate<'j> {
+pub(super) struct GlobalIndexUpdateRequest<'j> {
     pub(super) update: Option<IndexDefinitionRequest<'j>>,
     pub(super) create: Option<IndexDefinitionRequest<'j>>,
     pub(super) delete: Option<IndexDefinitionRequest<'j>>,
 }
 
-impl<'j> IndexUpdate<'j> {
-    fn read(fields: &JsonFields<'j>) -> Result<IndexUpdate<'j>, ApiError> {
+impl<'j> GlobalIndexUpdateRequest<'j> {
+    fn read(fields: &JsonFields<'j>) -> Result<GlobalIndexUpdateRequest<'j>, ApiError> {
         let one = |name: &str| {
             let shape = format!("{name}GlobalSecondaryIndexAction");
             let fields = fields.structure(name, &shape)?;
@@ -49,7 +50,7 @@ impl<'j> IndexUpdate<'j> {
                 .map(|fields| IndexDefinitionRequest::read(&fields))
                 .transpose()
         };
-        Ok(IndexUpdate {
+        Ok(GlobalIndexUpdateRequest {
             update: one("Update")?,
             create: one("Create")?,
             delete: one("Delete")?,
@@ -60,7 +61,7 @@ impl<'j> IndexUpdate<'j> {
         if let Some(update) = &self.update {
             let here = here.member("Update");
             check_index_name(&here.member("IndexName"), update.name, violations);
-            ThroughputRequest::check_provisioned(update.provisioned, Some(&here), violations);
+            ThroughputParams::check_provisioned(update.provisioned, Some(&here), violations);
         }
         if let Some(create) = &self.create {
             create.check(&here.member("Create"), KEYS_MAX, violations);
@@ -90,19 +91,19 @@ impl<'j> UpdateTableRequest<'j> {
     pub(super) fn read(fields: &JsonFields<'j>) -> Result<UpdateTableRequest<'j>, ApiError> {
         let indexes =
             fields.structures("GlobalSecondaryIndexUpdates", "GlobalSecondaryIndexUpdate")?;
-        let indexes = indexes.map(|list| list.iter().map(IndexUpdate::read).collect());
+        let indexes = indexes.map(|list| list.iter().map(GlobalIndexUpdateRequest::read).collect());
         Ok(UpdateTableRequest {
             table_name: fields.string("TableName")?,
             attributes: read_attributes(fields)?,
             billing: fields.string("BillingMode")?,
-            provisioned: ThroughputRequest::provisioned(fields)?,
+            provisioned: ThroughputParams::provisioned(fields)?,
             indexes: indexes.transpose()?,
             stream: StreamSpecificationRequest::read(fields)?,
-            sse: SseRequest::read(fields, "SSESpecification")?,
+            sse: SseSpecificationParam::read(fields, "SSESpecification")?,
             class: fields.string("TableClass")?,
             deletion_protection: fields.boolean("DeletionProtectionEnabled")?,
-            on_demand: ThroughputRequest::on_demand(fields)?,
-            warm: ThroughputRequest::warm(fields)?,
+            on_demand: ThroughputParams::on_demand(fields)?,
+            warm: ThroughputParams::warm(fields)?,
             replicas: ReplicaUpdatesRequest::read(fields)?,
             disassociation_protection: fields.boolean("DisassociationProtectionEnabled")?,
         })
@@ -118,24 +119,24 @@ impl<'j> UpdateTableRequest<'j> {
         );
         check_table_name(&mut violations, self.table_name);
         check_billing(self.billing, &mut violations);
-        ThroughputRequest::check_provisioned(self.provisioned, None, &mut violations);
+        ThroughputParams::check_provisioned(self.provisioned, None, &mut violations);
         let list = ParameterPath::of("GlobalSecondaryIndexUpdates");
         for (index, update) in self.updates().iter().enumerate() {
             update.check(&list.element(index), &mut violations);
         }
         StreamSpecificationRequest::check(self.stream.as_ref(), &mut violations);
-        SseRequest::check(self.sse.as_ref(), &mut violations);
+        SseSpecificationParam::check(self.sse.as_ref(), &mut violations);
         violations.finish()
     }
 
     /// The requested GSI updates.
-    pub(super) fn updates(&self) -> &[IndexUpdate<'j>] {
+    pub(super) fn updates(&self) -> &[GlobalIndexUpdateRequest<'j>] {
         self.indexes.as_deref().unwrap_or_default()
     }
 
     /// Whether the `UpdateTable` request creates or deletes a GSI.
     pub(super) fn makes_or_removes_an_index(&self) -> bool {
-        let update = |u: &IndexUpdate<'_>| u.create.is_some() || u.delete.is_some();
+        let update = |u: &GlobalIndexUpdateRequest<'_>| u.create.is_some() || u.delete.is_some();
         self.updates().iter().any(update)
     }
 }

@@ -1,14 +1,16 @@
 //! `UpdateTable`'s response while the change is in progress.
 
-use crate::model::{Billing, TableRecord, Throughput};
+use crate::model::{TableBillingMode, TableRecord, ThroughputSettings};
 
 /// The table as the `UpdateTable` response shows it. It keeps the old provisioned throughput; the new values appear once the table
 /// is `ACTIVE`. Source: the example of `UpdateTable` in the API reference.
 pub(super) fn answered(mut record: TableRecord, before: &TableRecord) -> TableRecord {
-    if (before.billing, record.billing) != (Billing::Provisioned, Billing::Provisioned) {
+    if (before.billing, record.billing)
+        != (TableBillingMode::Provisioned, TableBillingMode::Provisioned)
+    {
         return record;
     }
-    let keep = |view: &mut Throughput, held: &Throughput| {
+    let keep = |view: &mut ThroughputSettings, held: &ThroughputSettings| {
         view.read = held.read;
         view.write = held.write;
     };

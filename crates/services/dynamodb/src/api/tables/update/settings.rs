@@ -2,15 +2,15 @@
 
 use crate::api::error::ApiError;
 use crate::api::streams::view_of;
-use crate::api::tables::request::{SseRequest, StreamSpecificationRequest};
-use crate::api::tables::update::{TableUpdate, busy};
+use crate::api::tables::request::{SseSpecificationParam, StreamSpecificationRequest};
+use crate::api::tables::update::{UpdateTableContext, busy};
 use crate::api::tables::validation::{sse, table_class};
 use crate::model::TableRecord;
 
 /// The most streams of one table, including disabled ones that are still readable.
 const STREAMS_MAX: usize = 100;
 
-impl TableUpdate<'_> {
+impl UpdateTableContext<'_> {
     /// Applies the settings that affect neither throughput nor indexes.
     pub(super) fn change_settings(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         if let Some(request) = &self.request.sse {
@@ -47,7 +47,7 @@ impl TableUpdate<'_> {
 
     fn change_encryption(
         &self,
-        request: &SseRequest<'_>,
+        request: &SseSpecificationParam<'_>,
         record: &mut TableRecord,
     ) -> Result<(), ApiError> {
         self.context.require_key(record)?;

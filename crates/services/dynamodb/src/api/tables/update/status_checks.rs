@@ -1,10 +1,10 @@
 //! Checks whether a table's status, and those of its indexes, allow an `UpdateTable` request.
 
 use crate::api::error::ApiError;
-use crate::api::tables::update::TableUpdate;
-use crate::model::{GlobalIndex, IndexStatus, TableRecord, TableStatus};
+use crate::api::tables::update::UpdateTableContext;
+use crate::model::{GlobalSecondaryIndexSpec, IndexStatus, TableRecord, TableStatus};
 
-impl TableUpdate<'_> {
+impl UpdateTableContext<'_> {
     /// Checks the request against the table's changes in progress.
     pub(super) fn check_state(&self, table: &TableRecord) -> Result<(), ApiError> {
         let name = self.name;
@@ -51,12 +51,12 @@ impl TableUpdate<'_> {
     /// Checks that only one GSI is created or deleted at a time. A GSI that is still being backfilled may be deleted.
     fn one_index_at_a_time(&self, table: &TableRecord) -> Result<(), ApiError> {
         let updates = self.request.updates();
-        let changes = |u: &&super::request::IndexUpdate<'_>| u.update.is_none();
+        let changes = |u: &&super::request::GlobalIndexUpdateRequest<'_>| u.update.is_none();
         let mut requested = updates.iter().filter(changes);
         let Some(first) = requested.next() else {
             return Ok(());
         };
-        let other = |index: &GlobalIndex| match index.status {
+        let other = |index: &GlobalSecondaryIndexSpec| match index.status {
             IndexStatus::Creating => first.delete.is_none() || index.name != first.name(),
             IndexStatus::Deleting => true,
             IndexStatus::Updating | IndexStatus::Active => false,

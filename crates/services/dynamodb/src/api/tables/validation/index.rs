@@ -11,8 +11,8 @@ use crate::api::tables::validation::keys::{
 };
 use crate::api::tables::validation::throughput::{self, ThroughputOwner};
 use crate::model::{
-    AttributeDefinition, Billing, GlobalIndex, IndexBackfillMethod, IndexNumber, IndexStatus,
-    KeyElement, LocalIndex, Projection,
+    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillMethod, IndexNumber, IndexStatus,
+    KeySchemaEntry, LocalSecondaryIndexSpec, Projection, TableBillingMode,
 };
 
 /// The most LSIs of one table.
@@ -27,22 +27,22 @@ const PROJECTED_MAX: usize = 100;
 /// The indexes that a table is created with.
 #[derive(Debug)]
 pub(in crate::api::tables) struct NewTableIndexes {
-    pub(in crate::api::tables) local: Vec<LocalIndex>,
-    pub(in crate::api::tables) global: Vec<GlobalIndex>,
+    pub(in crate::api::tables) local: Vec<LocalSecondaryIndexSpec>,
+    pub(in crate::api::tables) global: Vec<GlobalSecondaryIndexSpec>,
     pub(in crate::api::tables) last: IndexNumber,
 }
 
 /// The parts of a new table that its indexes are validated against.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::api::tables) struct TableDraft<'a> {
+pub(in crate::api::tables) struct IndexValidationContext<'a> {
     pub(in crate::api::tables) attributes: &'a [AttributeDefinition],
-    pub(in crate::api::tables) keys: &'a [KeyElement],
-    pub(in crate::api::tables) billing: Billing,
+    pub(in crate::api::tables) keys: &'a [KeySchemaEntry],
+    pub(in crate::api::tables) billing: TableBillingMode,
 }
 
 /// Checks and builds the indexes of a new table.
 pub(in crate::api::tables) fn indexes(
-    table: TableDraft<'_>,
+    table: IndexValidationContext<'_>,
     local: Option<&[IndexDefinitionRequest<'_>]>,
     global: Option<&[IndexDefinitionRequest<'_>]>,
 ) -> Result<NewTableIndexes, ApiError> {
@@ -84,10 +84,10 @@ pub(in crate::api::tables) fn indexes(
 
 /// Checks and builds one global index; its attributes are known to be defined.
 pub(in crate::api::tables) fn one_global(
-    table: TableDraft<'_>,
+    table: IndexValidationContext<'_>,
     request: &IndexDefinitionRequest<'_>,
     number: IndexNumber,
-) -> Result<GlobalIndex, ApiError> {
+) -> Result<GlobalSecondaryIndexSpec, ApiError> {
     let name = request.name.unwrap_or_default();
     let keys = elements(request);
     multi_attribute_key(&keys, SIDE_MAX)?;
@@ -99,7 +99,7 @@ pub(in crate::api::tables) fn one_global(
         request.on_demand,
         request.warm,
     )?;
-    Ok(GlobalIndex {
+    Ok(GlobalSecondaryIndexSpec {
         number,
         name: name.to_owned(),
         keys,
@@ -131,7 +131,7 @@ pub(in crate::api::tables) fn projected<'a>(
 
 /// Checks that attribute definitions and keys match. AWS checks this before anything else about an index.
 fn attributes_fit(
-    table: TableDraft<'_>,
+    table: IndexValidationContext<'_>,
     local: Option<&[IndexDefinitionRequest<'_>]>,
     global: Option<&[IndexDefinitionRequest<'_>]>,
 ) -> Result<(), ApiError> {
@@ -162,10 +162,10 @@ fn attributes_fit(
 }
 
 fn one_local(
-    table: TableDraft<'_>,
+    table: IndexValidationContext<'_>,
     request: &IndexDefinitionRequest<'_>,
     number: IndexNumber,
-) -> Result<LocalIndex, ApiError> {
+) -> Result<LocalSecondaryIndexSpec, ApiError> {
     let name = request.name.unwrap_or_default();
     let keys = elements(request);
     pair(&keys)?;
@@ -182,7 +182,7 @@ fn one_local(
              key: {own}, table hash key: {tables}"
         )));
     }
-    Ok(LocalIndex {
+    Ok(LocalSecondaryIndexSpec {
         number,
         name: name.to_owned(),
         projection: projection(request)?,
@@ -190,7 +190,7 @@ fn one_local(
     })
 }
 
-fn elements(request: &IndexDefinitionRequest<'_>) -> Vec<KeyElement> {
+fn elements(request: &IndexDefinitionRequest<'_>) -> Vec<KeySchemaEntry> {
     let keys = request.keys.iter().flatten();
     keys.map(KeySchemaElementRequest::element).collect()
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::api::error::ApiError;
 use crate::api::tables::request::AttributeDefinitionRequest;
-use crate::model::{AttributeDefinition, KeyElement, KeyRole};
+use crate::model::{AttributeDefinition, KeyRole, KeySchemaEntry};
 
 const NO_DEFINITION: &str = "Invalid KeySchema: Some index key attribute have no definition";
 const SAME_NAME: &str =
@@ -34,7 +34,7 @@ pub(in crate::api::tables) fn attributes(
 
 /// Validates the table's key: a partition key and maybe a sort key, both defined.
 pub(in crate::api::tables) fn table_keys(
-    keys: &[KeyElement],
+    keys: &[KeySchemaEntry],
     defined: &[AttributeDefinition],
 ) -> Result<(), ApiError> {
     if keys.len() > defined.len() {
@@ -46,10 +46,10 @@ pub(in crate::api::tables) fn table_keys(
 
 /// Checks that every attribute of the key has a definition.
 pub(in crate::api::tables) fn keys_are_defined(
-    keys: &[KeyElement],
+    keys: &[KeySchemaEntry],
     defined: &[AttributeDefinition],
 ) -> Result<(), ApiError> {
-    let known = |key: &KeyElement| defined.iter().any(|d| d.name == key.name);
+    let known = |key: &KeySchemaEntry| defined.iter().any(|d| d.name == key.name);
     if keys.iter().all(known) {
         return Ok(());
     }
@@ -61,7 +61,7 @@ pub(in crate::api::tables) fn keys_are_defined(
 }
 
 /// Validates a key of one or two elements: the partition key first, then the sort key, of different names.
-pub(super) fn pair(keys: &[KeyElement]) -> Result<(), ApiError> {
+pub(super) fn pair(keys: &[KeySchemaEntry]) -> Result<(), ApiError> {
     if let [first, second] = keys
         && first.name == second.name
     {
@@ -77,7 +77,10 @@ pub(super) fn pair(keys: &[KeyElement]) -> Result<(), ApiError> {
 }
 
 /// Validates a GSI's key schema, which may have several partition and several sort attributes.
-pub(super) fn multi_attribute_key(keys: &[KeyElement], side_max: usize) -> Result<(), ApiError> {
+pub(super) fn multi_attribute_key(
+    keys: &[KeySchemaEntry],
+    side_max: usize,
+) -> Result<(), ApiError> {
     let mut seen = BTreeSet::new();
     if !keys.iter().all(|key| seen.insert(&key.name)) {
         return Err(match keys {

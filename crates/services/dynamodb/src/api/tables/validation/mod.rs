@@ -9,7 +9,7 @@ mod settings;
 mod tags;
 mod throughput;
 
-pub(super) use index::{GLOBAL_MAX, TableDraft, indexes, one_global, projected};
+pub(super) use index::{GLOBAL_MAX, IndexValidationContext, indexes, one_global, projected};
 pub(super) use keys::{attributes, keys_are_defined, table_keys};
 pub(super) use policy::policy;
 pub(super) use settings::{sse, stream_at_creation, table_class};

@@ -1,6 +1,6 @@
 //! Validation of resource policies in requests.
 
-use quorate_wire::access::{Policy, PolicyKind};
+use quorate_wire::call_permissions::{Policy, PolicyKind};
 
 use crate::api::error::ApiError;
 

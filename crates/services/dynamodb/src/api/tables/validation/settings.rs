@@ -3,8 +3,8 @@
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::streams::view_of;
-use crate::api::tables::request::{SseRequest, StreamSpecificationRequest};
-use crate::model::{StreamView, TableClass};
+use crate::api::tables::request::{SseSpecificationParam, StreamSpecificationRequest};
+use crate::model::{StreamImageSelection, TableClass};
 
 const DEFAULT_KEY: &str = "alias/aws/dynamodb";
 
@@ -23,7 +23,7 @@ pub(in crate::api::tables) fn table_class(text: &str) -> Result<TableClass, ApiE
 /// The ARN of the key that the table is to be encrypted with; `None` where encryption is not asked for.
 pub(in crate::api::tables) fn sse(
     context: &RequestContext<'_>,
-    request: &SseRequest<'_>,
+    request: &SseSpecificationParam<'_>,
 ) -> Result<Option<String>, ApiError> {
     if !request.enabled.unwrap_or(false) {
         if request.kind.is_some() {
@@ -64,7 +64,7 @@ fn key_arn(context: &RequestContext<'_>, key: &str) -> String {
 /// `StreamSpecification` of a table that is being created: what its stream holds, if it has one.
 pub(in crate::api::tables) fn stream_at_creation(
     request: &StreamSpecificationRequest<'_>,
-) -> Result<Option<StreamView>, ApiError> {
+) -> Result<Option<StreamImageSelection>, ApiError> {
     match (request.enabled.unwrap_or(false), request.view) {
         (true, None) => Err(ApiError::invalid(
             "Table is being created with a stream enabled, UpdateViewType is required",

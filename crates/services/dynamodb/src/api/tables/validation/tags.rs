@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::error::ApiError;
-use crate::api::tables::request::TagRequest;
+use crate::api::tables::request::TagParam;
 
 /// The most tags on one table.
 pub(in crate::api::tables) const TAGS_MAX: usize = 50;
@@ -12,7 +12,7 @@ const VALUE_LENGTH_MAX: usize = 256;
 
 /// Validates a request's tags, and returns them by key.
 pub(in crate::api::tables) fn tags(
-    requests: &[TagRequest<'_>],
+    requests: &[TagParam<'_>],
 ) -> Result<BTreeMap<String, String>, ApiError> {
     let mut seen = BTreeSet::new();
     let mut tags = BTreeMap::new();

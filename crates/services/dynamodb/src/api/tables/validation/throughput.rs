@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crate::api::error::ApiError;
-use crate::api::tables::request::ThroughputRequest;
-use crate::model::{Billing, Throughput};
+use crate::api::tables::request::ThroughputParams;
+use crate::model::{TableBillingMode, ThroughputSettings};
 
 /// AWS's default quota of provisioned units per table or index; `DescribeLimits` reports it.
 pub(crate) const TABLE_UNITS_MAX: i64 = 40_000;
@@ -36,19 +36,19 @@ impl fmt::Display for ThroughputOwner<'_> {
 /// Validates and builds the throughput settings of a DynamoDB table or GSI that is being created.
 pub(in crate::api::tables) fn created(
     owner: ThroughputOwner<'_>,
-    billing: Billing,
-    provisioned: Option<ThroughputRequest>,
-    requested_on_demand: Option<ThroughputRequest>,
-    requested_warm: Option<ThroughputRequest>,
-) -> Result<Throughput, ApiError> {
-    let mut throughput = Throughput::default();
+    billing: TableBillingMode,
+    provisioned: Option<ThroughputParams>,
+    requested_on_demand: Option<ThroughputParams>,
+    requested_warm: Option<ThroughputParams>,
+) -> Result<ThroughputSettings, ApiError> {
+    let mut throughput = ThroughputSettings::default();
     match (billing, provisioned) {
-        (Billing::Provisioned, Some(units)) => {
+        (TableBillingMode::Provisioned, Some(units)) => {
             (throughput.read, throughput.write) = bounds(owner, units)?;
         }
-        (Billing::Provisioned, None) => return Err(not_provisioned(owner)),
-        (Billing::PayPerRequest, Some(_)) => return Err(not_on_demand(owner)),
-        (Billing::PayPerRequest, None) => {}
+        (TableBillingMode::Provisioned, None) => return Err(not_provisioned(owner)),
+        (TableBillingMode::PayPerRequest, Some(_)) => return Err(not_on_demand(owner)),
+        (TableBillingMode::PayPerRequest, None) => {}
     }
     if let Some(units) = requested_on_demand {
         on_demand(owner, billing, units, &mut throughput)?;
@@ -87,7 +87,7 @@ fn not_on_demand(owner: ThroughputOwner<'_>) -> ApiError {
 /// Checks provisioned units against their upper limits. Earlier validation has ensured that they are present and positive.
 pub(in crate::api::tables) fn bounds(
     owner: ThroughputOwner<'_>,
-    units: ThroughputRequest,
+    units: ThroughputParams,
 ) -> Result<(u64, u64), ApiError> {
     let one = |name: &str, value: Option<i64>| {
         let value = value.unwrap_or_default();
@@ -116,9 +116,9 @@ pub(in crate::api::tables) fn bounds(
 /// Sets the maximum on-demand throughput; -1 removes a limit.
 pub(in crate::api::tables) fn on_demand(
     owner: ThroughputOwner<'_>,
-    billing: Billing,
-    units: ThroughputRequest,
-    throughput: &mut Throughput,
+    billing: TableBillingMode,
+    units: ThroughputParams,
+    throughput: &mut ThroughputSettings,
 ) -> Result<(), ApiError> {
     let members = [
         (
@@ -134,7 +134,7 @@ pub(in crate::api::tables) fn on_demand(
     ];
     for (name, value, max) in members {
         let Some(value) = value else { continue };
-        if billing == Billing::Provisioned {
+        if billing == TableBillingMode::Provisioned {
             let whose = match owner {
                 ThroughputOwner::Table => String::new(),
                 ThroughputOwner::Index(index) => format!(" for index : {index}"),
@@ -152,7 +152,7 @@ pub(in crate::api::tables) fn on_demand(
     Ok(())
 }
 
-fn negative(units: ThroughputRequest) -> bool {
+fn negative(units: ThroughputParams) -> bool {
     [units.read, units.write]
         .into_iter()
         .flatten()
@@ -171,18 +171,18 @@ fn out_of_range(owner: ThroughputOwner<'_>, name: &str) -> ApiError {
 
 fn warm_at_creation(
     owner: ThroughputOwner<'_>,
-    billing: Billing,
-    units: ThroughputRequest,
-    throughput: &mut Throughput,
+    billing: TableBillingMode,
+    units: ThroughputParams,
+    throughput: &mut ThroughputSettings,
 ) -> Result<(), ApiError> {
     let (read, write, why_read, why_write) = match billing {
-        Billing::PayPerRequest => (
+        TableBillingMode::PayPerRequest => (
             ON_DEMAND_WARM_READ,
             ON_DEMAND_WARM_WRITE,
             "initial throughput for OnDemand",
             "initial throughput for OnDemand",
         ),
-        Billing::Provisioned => (
+        TableBillingMode::Provisioned => (
             throughput.read,
             throughput.write,
             "ReadCapacityUnits of ProvisionedThroughput",
@@ -206,9 +206,9 @@ fn warm_at_creation(
 /// Sets a table's or GSI's warm throughput to the requested units. Units below the `current` ones are an error.
 pub(in crate::api::tables) fn warm(
     owner: ThroughputOwner<'_>,
-    units: ThroughputRequest,
+    units: ThroughputParams,
     current: (u64, u64),
-    throughput: &mut Throughput,
+    throughput: &mut ThroughputSettings,
 ) -> Result<(), ApiError> {
     let one = |name: &str, value: Option<i64>, current: u64| {
         let Some(value) = value else { return Ok(None) };

@@ -182,24 +182,27 @@ async fn hosts_without_sentinel_or_engine_are_named() {
 
 #[tokio::test]
 async fn a_change_that_is_stuck_lets_a_snapshot_and_the_removal_of_a_replica_pass() {
-    use crate::model::{Cache, CacheOperation, CacheStatus, MemberNumber, ShardNumber};
+    use crate::model::{Cache, CacheStatus, MemberNumber, QueuedCacheOperation, ShardNumber};
     let world = ApiFixture::new().await;
     world.group("g").await;
     let (shard, failing) = (ShardNumber(1), MemberNumber(3));
     let hold_up = |cache: &mut Cache| {
         cache.status = CacheStatus::Modifying;
         cache.status_detail = Some(String::from("an engine does not start"));
-        cache.orders = vec![CacheOperation::MakePrimary(shard, failing)];
+        cache.orders = vec![QueuedCacheOperation::MakePrimary(shard, failing)];
     };
     world.change("g", hold_up).await;
     let snapshot = "Action=CreateSnapshot&ReplicationGroupId=g&SnapshotName=kept";
     world.ok(snapshot).await;
     let cache = world.cache("g").await;
-    assert!(cache.is_stuck() && matches!(cache.orders[0], CacheOperation::Snapshot { .. }));
+    assert!(cache.is_stuck() && matches!(cache.orders[0], QueuedCacheOperation::Snapshot { .. }));
     let decrease = "Action=DecreaseReplicaCount&ReplicationGroupId=g&ApplyImmediately=true";
     let named = format!("{decrease}&ReplicasToRemove.member.1=g-003");
     world.ok(&named).await;
     let orders = world.cache("g").await.orders;
     assert_eq!(orders.len(), 2, "{orders:?}");
-    assert_eq!(orders[0], CacheOperation::Remove(shard, vec![failing]));
+    assert_eq!(
+        orders[0],
+        QueuedCacheOperation::Remove(shard, vec![failing])
+    );
 }

@@ -1,0 +1,77 @@
+//! Commits several replicated transactions at once. With an fsync for each, one applier session never catches up with a source that
+//! has many clients.
+
+use futures_util::FutureExt;
+
+use super::binlog_stream::SourceBinlogStream;
+use super::stop_reason::ExternalReplicationStopReason;
+use super::translate::{ApplierStep, BinlogTranslator};
+
+const BYTES_MAX: usize = 128 << 10;
+
+/// Translates the binlog events that have already arrived, and merges their transactions into the batch `steps`.
+pub(super) fn read_ahead(
+    log: &mut SourceBinlogStream,
+    translator: &mut BinlogTranslator,
+    mut steps: Vec<ApplierStep>,
+) -> Result<Vec<ApplierStep>, ExternalReplicationStopReason> {
+    let mut bytes = 0;
+    while bytes < BYTES_MAX
+        && let Some(event) = log.next().now_or_never().transpose()?
+    {
+        bytes += event.data().len();
+        steps.extend(translator.take(&event)?);
+    }
+    Ok(merge(steps))
+}
+
+/// Merges consecutive row-only transactions by dropping the commits between them. Other transactions may commit or roll back
+/// implicitly, and stay separate.
+fn merge(steps: Vec<ApplierStep>) -> Vec<ApplierStep> {
+    let mut merged = Vec::new();
+    let mut follows_rows = false;
+    let mut transaction = Vec::new();
+    for step in steps {
+        transaction.push(step);
+        if matches!(transaction.last(), Some(ApplierStep::Commit(_))) {
+            let is_rows = has_only_rows(&transaction);
+            if follows_rows && is_rows {
+                merged.pop();
+            }
+            follows_rows = is_rows;
+            merged.append(&mut transaction);
+        }
+    }
+    merged.append(&mut transaction);
+    merged
+}
+
+fn has_only_rows(transaction: &[ApplierStep]) -> bool {
+    let is_rows =
+        |step: &ApplierStep| matches!(step, ApplierStep::Run(sql) if sql.starts_with(b"BINLOG "));
+    matches!(transaction, [ApplierStep::Begin, body @ .., ApplierStep::Commit(_)] if body.iter().all(is_rows))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn steps(letters: &str) -> Vec<ApplierStep> {
+        let step = |letter| match letter {
+            '(' => ApplierStep::Begin,
+            ')' => ApplierStep::Commit(Default::default()),
+            'r' => ApplierStep::Run("BINLOG ''".into()),
+            'n' => ApplierStep::Nontransactional,
+            _ => ApplierStep::Run("ROLLBACK".into()),
+        };
+        letters.chars().map(step).collect()
+    }
+
+    #[test]
+    fn only_whole_transactions_of_rows_share_a_commit() {
+        assert_eq!(merge(steps("(r)(rr)(r)")), steps("(r(rr(r)"));
+        for apart in ["r)(r)(r", "(r)(rx)(r)", "(r)x(r)", "(r)(rn)(r)"] {
+            assert_eq!(merge(steps(apart)), steps(apart));
+        }
+    }
+}
