@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use quorate_archive::Archive;
-use quorate_control::{Catalog, DiskRollbackDetector, NodeExitCallback, NodeLeaseHandle};
+use quorate_control::{Catalog, DiskRollbackDetector, NodeLeaseHandle, PeerExitObserver};
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_metrics::MetricRecorder;
@@ -43,7 +43,7 @@ pub(crate) struct NodeAgents {
     rds: Arc<quorate_rds_agent::NodeAgentContext>,
     aurora: Arc<quorate_aurora::agent::AuroraAgentContext>,
     caches: Arc<quorate_elasticache::agent::SharedAgentContext>,
-    insights: quorate_insights::InsightsRegion,
+    insights: quorate_insights::InsightsRegionDependencies,
     threads: OwnedTokioRuntime,
     /// A separate thread pool for cluster members, whose file I/O on volumes may block indefinitely.
     member_threads: OwnedTokioRuntime,
@@ -89,7 +89,7 @@ impl NodeAgents {
     }
 
     /// Returns a callback for the exit of another node's process. It alerts this node's agents, and then calls `next`.
-    pub(crate) fn on_end(&self, next: NodeExitCallback) -> NodeExitCallback {
+    pub(crate) fn on_end(&self, next: PeerExitObserver) -> PeerExitObserver {
         let polling = self.rds.lease.polling().clone();
         Arc::new(move |node| {
             polling.alert(node);

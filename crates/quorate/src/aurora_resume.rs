@@ -8,7 +8,7 @@ use tokio::sync::broadcast::error::RecvError;
 use quorate_base::RegionName;
 use quorate_control::{Catalog, CatalogError, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterMember};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 
 /// Resumes a region's paused Aurora instances when the relay reports waiting connections. Runs until the relay is gone.
 pub(crate) async fn resume_on_connect(
@@ -38,10 +38,10 @@ async fn resume(catalog: Catalog, endpoint: String) {
             .select(|cluster: &Cluster| cluster.members.values().any(ClusterMember::is_paused))?
         {
             if let Some(record) =
-                transitions::resumed_for_endpoint(&stored.id, &stored.record, &endpoint)
+                record_changes::resumed_for_endpoint(&stored.id, &stored.record, &endpoint)
             {
                 return catalog
-                    .commit(transitions::change(&stored, &record))
+                    .commit(record_changes::change(&stored, &record))
                     .await
                     .map(drop);
             }

@@ -13,9 +13,8 @@ pub(crate) fn gate(
     regions: Vec<(RegionName, Catalog)>,
     config: &InstallationConfig,
 ) -> Arc<Authorizer> {
-    let owners = Arc::new(crate::resource_owner_lookup::CrossRegionOwnerLookup::new(
-        &regions,
-    ));
+    let owners =
+        Arc::new(crate::resource_policy_lookup::AuthorizationResourceLookup::new(&regions));
     Authorizer::start(
         regions,
         config.policies.unwrap_or(PolicyEnforcementMode::Enforce),

@@ -9,21 +9,21 @@ use quorate_gateway::front_door::ApiBackendSwitch;
 use quorate_installation::region_clients::GatewayRegionClients;
 
 /// The intervals of the check.
-pub(crate) struct ReachabilityTiming {
+pub(crate) struct CatalogReachabilityTiming {
     check_every: Duration,
     answer_wait: Duration,
     /// Longer than an election, in which no gateway is better than another.
     cut_off_after: Duration,
 }
 
-impl ReachabilityTiming {
-    pub(crate) const USUAL: ReachabilityTiming = ReachabilityTiming {
+impl CatalogReachabilityTiming {
+    pub(crate) const USUAL: CatalogReachabilityTiming = CatalogReachabilityTiming {
         check_every: Duration::from_secs(2),
         answer_wait: Duration::from_secs(4),
         cut_off_after: Duration::from_secs(10),
     };
     /// A gateway that answers for delegated zones sends clients to a former primary until it knows that it is cut off.
-    pub(crate) const OF_NAME_SERVER: ReachabilityTiming = ReachabilityTiming {
+    pub(crate) const OF_NAME_SERVER: CatalogReachabilityTiming = CatalogReachabilityTiming {
         check_every: Duration::from_millis(250),
         answer_wait: Duration::from_secs(3),
         cut_off_after: Duration::from_secs(3),
@@ -34,7 +34,7 @@ impl ReachabilityTiming {
 pub(crate) async fn watch_reach(
     regions: Vec<GatewayRegionClients>,
     switch: Arc<ApiBackendSwitch>,
-    timing: ReachabilityTiming,
+    timing: CatalogReachabilityTiming,
 ) {
     let mut failing_since = None;
     loop {

@@ -3,16 +3,16 @@
 mod connect;
 mod copies;
 mod drill;
+mod endpoint_and_firewall_args;
 mod engine;
-mod helper_commands;
 mod keys_and_audit;
-mod link;
-mod network;
+mod link_faults;
 mod prove;
 mod recovery;
 mod region;
 mod serve;
 mod top;
+mod utility_command_args;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -27,25 +27,27 @@ use quorate_installation::region_clients::GatewayRegionClients;
 use crate::commands;
 
 pub(crate) use connect::ConnectArgs;
-pub(crate) use copies::{CopiesArgs, ScrubArgs};
+pub(crate) use copies::{CopyRepairArgs, ScrubArgs};
 pub(crate) use drill::{
     DrillArgs, DrillCommand, DynamoDbDrillArgs, FalseFailoverDrillArgs, GlobalTableDrillArgs,
     MultiAzDrillArgs, RegionLossDrillArgs,
 };
-pub(crate) use engine::{
-    EngineAddArgs, EngineArgs, EngineCommand, EngineFolderOptions, EngineNameAndVersion,
-};
-pub(crate) use helper_commands::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
-pub(crate) use keys_and_audit::{AuditArgs, CreateKeyArgs};
-pub(crate) use link::{LinkCommand, RegionPairArgs};
-pub(crate) use network::{
+pub(crate) use endpoint_and_firewall_args::{
     EndpointsCommand, EndpointsMoveArgs, SecurityGroupCommand, SecurityGroupSelector,
 };
+pub(crate) use engine::{
+    EngineAddArgs, EngineArgs, EngineCommand, EngineNameAndVersion, HostFolderAndConfigOptions,
+};
+pub(crate) use keys_and_audit::{AuditArgs, CreateKeyArgs};
+pub(crate) use link_faults::{LinkFaultCommand, RegionPairArgs};
 pub(crate) use prove::ProveArgs;
 pub(crate) use recovery::{BackupsArgs, RestoreArgs};
-pub(crate) use region::{RegionAdminOptions, RegionArgs, RegionCommand, TokenRecipientOption};
-pub(crate) use serve::{GatewayArgs, HostArgs, NodeArgs, PublishedPortsMode, UpArgs};
+pub(crate) use region::{
+    RegionAdminOptions, RegionCommand, RegionCommandArgs, TokenRecipientOption,
+};
+pub(crate) use serve::{GatewayArgs, HostCommandArgs, NodeArgs, PublishedPortsMode, UpArgs};
 pub(crate) use top::TopArgs;
+pub(crate) use utility_command_args::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
 
 /// AWS's database services on your own machines, with the replication done for real.
 #[derive(Debug, Parser)]
@@ -103,7 +105,7 @@ enum CliCommand {
     Zone(ZoneArgs),
     /// List, cut, delay and restore the links between regions
     #[command(subcommand)]
-    Link(LinkCommand),
+    Link(LinkFaultCommand),
     /// Break a live region under load and give a verdict
     Drill(DrillArgs),
     /// Break each service in temporary regions, and print a table of what its clients measured
@@ -113,7 +115,7 @@ enum CliCommand {
     /// Show each database's restorable times and its last trial restore, or what an archive holds
     Backups(BackupsArgs),
     /// Show the copies of a resource, retired ones too; rebuild one, go on from one, or open a retired one
-    Copies(CopiesArgs),
+    Copies(CopyRepairArgs),
     /// Verify a resource's copies and backups now, and have damaged ones mended
     Scrub(ScrubArgs),
     /// Rebuild regions from their archive, with every resource at its latest restorable time
@@ -132,7 +134,7 @@ enum CliCommand {
     /// Print the certificate that clients verify database endpoints with
     Ca(CaArgs),
     /// Show the names of endpoints, and make this host resolve them
-    Dns(DnsArgs),
+    Dns(DnsResolverSetupArgs),
     /// Move existing endpoints to floating addresses, or back
     #[command(subcommand)]
     Endpoints(EndpointsCommand),
@@ -140,9 +142,9 @@ enum CliCommand {
     #[command(subcommand)]
     SecurityGroup(SecurityGroupCommand),
     /// Run a node and a gateway, as one host of a region over several hosts
-    Host(HostArgs),
+    Host(HostCommandArgs),
     /// Lay out a region over several hosts, and make join tokens
-    Region(RegionArgs),
+    Region(RegionCommandArgs),
     /// Run one node of a region on this host
     Node(NodeArgs),
     /// Run a gateway on this host
@@ -336,7 +338,7 @@ pub(crate) struct CaArgs {
 
 /// Options of `dns`.
 #[derive(Debug, Args)]
-pub(crate) struct DnsArgs {
+pub(crate) struct DnsResolverSetupArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Make this host resolve the names [default: by systemd-resolved where it runs, else by /etc/hosts]

@@ -18,7 +18,7 @@ use quorate_network::NetworkController;
 use quorate_rds::controller::DbInstanceController;
 use quorate_rds::decide::storage::StorageAutoscalingTiming;
 use quorate_rds::events::RegionAccount;
-use quorate_rds::master_secrets::MasterSecretOwners;
+use quorate_rds::master_secret_owners::MasterSecretOwners;
 use quorate_secrets::SecretsController;
 
 /// The controllers of all services: each decides while this node's voter leads the catalog.

@@ -20,5 +20,5 @@ pub(crate) fn route(
     };
     quorate_rds::cross_region::route(&reception, &links, issuer, router);
     quorate_neighbours::offer_objects(&links, router, reception.archive, reception.catalog);
-    crate::resource_owner_lookup::route(parts.catalog.clone(), &links, router);
+    crate::resource_policy_lookup::route(parts.catalog.clone(), &links, router);
 }

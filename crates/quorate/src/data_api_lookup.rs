@@ -13,8 +13,8 @@ use quorate_gateway::forward::AwsCallForwarder;
 use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_rds::clusters::model::Cluster;
 use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission, unavailable};
-use quorate_wire::error::ApiListenerError;
-use quorate_wire::service::{AuthenticatedApiCall, AwsService, CallHandlingSide};
+use quorate_wire::error::ApiRequestRejection;
+use quorate_wire::service::{AuthenticatedApiCall, AwsService, LocalOrUpstreamHandling};
 
 #[derive(Clone)]
 pub(crate) struct GatewayDataApiLookup {
@@ -29,7 +29,7 @@ impl GatewayDataApiLookup {
         &self,
         call: &AuthenticatedApiCall,
         secret: &str,
-    ) -> Result<Vec<RequiredPermission>, ApiListenerError> {
+    ) -> Result<Vec<RequiredPermission>, ApiRequestRejection> {
         let reading = value_call(call, secret);
         if self.is_forwarded(&reading) {
             return Ok(vec![RequiredPermission::anywhere(
@@ -50,7 +50,7 @@ impl GatewayDataApiLookup {
 
     fn is_forwarded(&self, call: &AuthenticatedApiCall) -> bool {
         self.forwarder.serves(self.secrets.signing_name())
-            && self.secrets.side(call) == CallHandlingSide::There
+            && self.secrets.side(call) == LocalOrUpstreamHandling::There
     }
 }
 
@@ -101,7 +101,7 @@ impl DataApiLookups for GatewayDataApiLookup {
         action: String,
         cluster: &str,
         secret: &str,
-    ) -> Result<Vec<RequiredPermission>, ApiListenerError> {
+    ) -> Result<Vec<RequiredPermission>, ApiRequestRejection> {
         let arn = cluster.to_ascii_lowercase();
         let mut needs = self.secret_needs(call, secret).await?;
         let region = self.regions.iter().find(|it| *it.name() == call.region);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use serde_json::json;
 
-use quorate_installation::client::{ApiClient, ApiRefusal};
+use quorate_installation::aws_api_client::{ApiClient, ApiRefusal};
 
 const INSTANCE: &str = "example-db";
 const CLUSTER: &str = "example-aurora";

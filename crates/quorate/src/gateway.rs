@@ -15,8 +15,8 @@ use quorate_control::{CrossRegionCaller, EndpointAllocator, follow_directory};
 use quorate_data_api::DataApiService;
 use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionStatsCache};
 use quorate_dynamodb::routing::{PartitionClient, RoutingTable};
-use quorate_dynamodb::throttle::ThroughputLimiter;
-use quorate_elasticache::api::{ElastiCacheRegion, elasticache_service};
+use quorate_dynamodb::throttle::GatewayCapacityCache;
+use quorate_elasticache::api::{ElastiCacheApiDependencies, elasticache_service};
 use quorate_gateway::dns::{self, DnsConfig};
 use quorate_gateway::forward::AwsCallForwarder;
 use quorate_gateway::front_door::{
@@ -29,12 +29,12 @@ use quorate_installation::layout::{DataFolder, RunningProcessRecord};
 use quorate_installation::network_settings::EXPOSING_SERVICES;
 use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_kms::KmsService;
-use quorate_rds::master_secrets::MasterSecretOwners;
+use quorate_rds::master_secret_owners::MasterSecretOwners;
 use quorate_rds_api::{RdsRegion, rds_service};
 use quorate_secrets::SecretsService;
 use quorate_views::metrics::PrometheusExporter;
 use quorate_wire::service::AwsService;
-use quorate_wire::subnets::SubnetSource;
+use quorate_wire::subnet_group_layout::SubnetSource;
 
 use crate::console::GatewayConsoleBackend;
 use crate::data_api_lookup::GatewayDataApiLookup;
@@ -43,7 +43,7 @@ use crate::engine_logs::EngineLogFetcher;
 use crate::network::{RegionEndpointAllocator, listen_at_api_address};
 use crate::query_cancels::QueryCancelForwarder;
 use crate::{
-    api_certificate_renewal, aurora_resume, event_logging, gateway_registry, monitoring_wiring,
+    api_certificate_renewal, aurora_resume, failure_logging, gateway_registry, monitoring_wiring,
 };
 
 /// `CACertificateIdentifier` of every instance: the region's own authority.
@@ -53,7 +53,7 @@ const CA_IDENTIFIER: &str = "quorate-root-g1";
 #[derive(Default)]
 struct RegionServiceStates {
     rds: Vec<RdsRegion>,
-    caches: Vec<ElastiCacheRegion>,
+    caches: Vec<ElastiCacheApiDependencies>,
     dynamodb: Vec<DynamoDbRegion>,
     histories: Vec<(GatewayRegionClients, Arc<MetricHistoryClient>)>,
 }
@@ -93,12 +93,12 @@ impl RegionServiceStates {
             name: name.clone(),
             catalog: catalog.clone(),
             figures: Arc::new(PartitionStatsCache::new(calls.clone())),
-            limits: ThroughputLimiter::default(),
+            limits: GatewayCapacityCache::default(),
             is_for_tests: config.is_for_tests,
             links: CrossRegionCaller::new(catalog.view().clone()),
             calls,
         });
-        self.caches.push(ElastiCacheRegion {
+        self.caches.push(ElastiCacheApiDependencies {
             name: name.clone(),
             zones: zones.clone(),
             catalog: catalog.clone(),
@@ -279,7 +279,7 @@ fn follow(
     ));
     tokio::spawn(
         stop.clone()
-            .run_until_cancelled_owned(event_logging::follow(region.clone())),
+            .run_until_cancelled_owned(failure_logging::follow(region.clone())),
     );
 }
 
@@ -364,7 +364,7 @@ impl Gateway {
         services.push(crate::fis::fis_service(regions, &services));
         monitoring_wiring::add_services(&mut services, &histories, config, &forwarder)?;
         let gate = crate::authorization_wiring::add_services(&mut services, regions, config);
-        let clients = crate::service_calls::add_services(
+        let clients = crate::dependent_services::add_services(
             &mut services,
             &histories,
             config,

@@ -10,7 +10,7 @@ use quorate_control::{Catalog, Record, Txn};
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::tls::ApiTlsSettings;
-use quorate_network::ProcessNetworkSettings;
+use quorate_network::PublishedNetworkSettings;
 use quorate_region::ProcessRole;
 
 use crate::network::keep_registered;
@@ -66,7 +66,7 @@ pub(crate) async fn register_settings(region: GatewayRegionClients, config: Inst
     let settings = |sources| config.gateway_settings(sources, node.clone());
     keep_registered(
         region.remote.catalog(),
-        ProcessNetworkSettings::gateway_id(name),
+        PublishedNetworkSettings::gateway_id(name),
         settings,
     )
     .await;

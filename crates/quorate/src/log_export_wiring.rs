@@ -7,13 +7,13 @@ use quorate_base::NodeId;
 use quorate_cloudwatch::MetricHistoryClient;
 use quorate_control::{CatalogError, NodeRecord, View};
 use quorate_delivery::{
-    LogEntryBatch, LogExport, LogExportDestination, LogExportScheduler, LogExportSource,
+    ExportedLogReader, LogEntryBatch, LogExport, LogExportDestination, LogExportScheduler,
 };
 use quorate_elasticache::agent::{CacheLogReader, MemberLogSource};
 use quorate_elasticache::model::LogDestination;
 use quorate_engines::logs::{EngineLogKind, LogExportChunk, LogFolder};
 use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_rds::monitored_instances::MonitoredInstance;
+use quorate_rds::monitored_instances::InstanceMonitoringTarget;
 use quorate_rds_agent::NodeAgentContext;
 use quorate_region::transport::RpcRouter;
 use quorate_sdk::{RegionApiClient, run_jobs};
@@ -82,12 +82,12 @@ pub(crate) fn start(
 
 struct RemoteEngineLogSource(GatewayRegionClients);
 
-impl LogExportSource for RemoteEngineLogSource {
+impl ExportedLogReader for RemoteEngineLogSource {
     type Log = (NodeId, ExportedLog);
 
     fn exports(&self, view: &View) -> Result<Vec<LogExport<Self::Log>>, CatalogError> {
         let mut all = Vec::new();
-        for instance in MonitoredInstance::all(view)? {
+        for instance in InstanceMonitoringTarget::all(view)? {
             for &(name, kind) in &instance.logs {
                 // Export the standbys' logs too: a former primary's last lines tell why it failed.
                 let nodes = instance

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use quorate_dynamodb::api::UsageMetrics;
-use quorate_insights::{HistoryReplica, InsightsRegion, InsightsService, LiveSessionsService};
+use quorate_insights::{
+    HistoryReplica, InsightsRegionDependencies, InsightsService, SessionAdminService,
+};
 use quorate_rds::events::RegionAccount;
 use tokio::task::JoinSet;
 
@@ -97,7 +99,7 @@ pub(crate) fn add_services(
             .map(|(region, _)| insights_of(region))
             .collect(),
     );
-    services.push(LiveSessionsService(insights.clone()).into_service());
+    services.push(SessionAdminService(insights.clone()).into_service());
     services.push(insights.into_service());
     let watched = regions.iter().map(|(region, history)| CloudWatchRegion {
         name: region.name().clone(),
@@ -129,8 +131,8 @@ pub(crate) fn add_services(
     Ok(())
 }
 
-pub(crate) fn insights_of(region: &GatewayRegionClients) -> InsightsRegion {
-    InsightsRegion {
+pub(crate) fn insights_of(region: &GatewayRegionClients) -> InsightsRegionDependencies {
+    InsightsRegionDependencies {
         name: region.name().clone(),
         catalog: region.remote.catalog(),
         voters: region.identity.map.voters().cloned().collect(),
@@ -138,9 +140,9 @@ pub(crate) fn insights_of(region: &GatewayRegionClients) -> InsightsRegion {
     }
 }
 
-pub(crate) fn insights_on_node(parts: &AgentDependencies<'_>) -> InsightsRegion {
+pub(crate) fn insights_on_node(parts: &AgentDependencies<'_>) -> InsightsRegionDependencies {
     let own = parts.own;
-    InsightsRegion {
+    InsightsRegionDependencies {
         name: own.info.id.zone().region(),
         catalog: parts.catalog.clone(),
         voters: own.identity.map.voters().cloned().collect(),

@@ -8,9 +8,9 @@ use anyhow::{Context, bail};
 
 use quorate_archive::Archive;
 use quorate_cipher::Cipher;
-use quorate_consensus::{RaftVoterConfig, VoterContact};
+use quorate_consensus::{RaftVoterConfig, VoterNodeAddress};
 use quorate_control::{Catalog, CatalogReplica, RemoteCatalog, View};
-use quorate_dynamodb::host::{HotPartitionLimits, PartitionHost, PartitionHostConfig};
+use quorate_dynamodb::host::{PartitionHost, PartitionHostConfig, PartitionSplitThresholds};
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::{RootKeys, unlock_tables};
 use quorate_installation::region_clients::{GatewayRegionClients, keep_directory, voters};
@@ -29,7 +29,7 @@ use crate::store_quarantine::NodeStoreKind;
 pub(crate) struct NodeContext {
     pub(crate) identity: ProcessIdentity,
     pub(crate) info: NodeContactInfo,
-    pub(crate) voters: Vec<VoterContact>,
+    pub(crate) voters: Vec<VoterNodeAddress>,
     /// Encrypts the node's stores.
     pub(crate) cipher: Cipher,
     data_key: quorate_cipher::EncryptionKey,
@@ -103,13 +103,13 @@ impl NodeContext {
     ) -> anyhow::Result<Arc<PartitionHost>> {
         let host = |folder| PartitionHostConfig {
             cipher: self.cipher.clone(),
-            own: VoterContact {
+            own: VoterNodeAddress {
                 node: self.info.id.clone(),
                 address: self.info.address,
             },
             folder,
             split_bytes: config.dynamodb_split_bytes,
-            split_heat: HotPartitionLimits {
+            split_heat: PartitionSplitThresholds {
                 reads: config.dynamodb_split_heat_reads,
                 writes: config.dynamodb_split_heat_writes,
             },
@@ -151,7 +151,7 @@ impl NodeContext {
         if !self.info.voter {
             return Ok(None);
         }
-        let own = VoterContact {
+        let own = VoterNodeAddress {
             node: self.info.id.clone(),
             address: self.info.address,
         };

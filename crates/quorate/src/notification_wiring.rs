@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_base::{Revision, UnixMillis};
 use quorate_control::{CatalogError, StoredRecord, TimestampedEvent, View, key_of};
 use quorate_delivery::{
-    EventNotificationBackend, RevisionSnsMessages, SnsMessage, TopicSubscription,
+    EventNotificationBackend, RevisionSnsMessages, SnsEventSubscription, SnsMessage,
 };
 use quorate_elasticache::model::{Cache, CacheEventSourceType, Event as CacheEvent};
 use quorate_rds::model::{Event, EventSubscription};
@@ -48,18 +48,18 @@ impl EventNotificationBackend for SnsEventPublisher {
         ]
     }
 
-    fn subscriptions(&self, view: &View) -> Result<Vec<TopicSubscription>, CatalogError> {
+    fn subscriptions(&self, view: &View) -> Result<Vec<SnsEventSubscription>, CatalogError> {
         let of_rds = view
             .select(|it: &EventSubscription| it.is_enabled)?
             .into_iter()
-            .map(|it| TopicSubscription {
+            .map(|it| SnsEventSubscription {
                 id: format!("{OF_RDS}{}", it.id),
                 topic: it.record.topic,
                 since: it.record.created_at,
             });
         let caches = view.table::<Cache>()?;
         let of_caches = caches.iter().filter_map(|it| {
-            Some(TopicSubscription {
+            Some(SnsEventSubscription {
                 topic: it.record.settings.active_topic()?.to_owned(),
                 id: format!("{OF_CACHE}{}", it.id),
                 since: it.record.created_at,

@@ -15,7 +15,7 @@ use quorate_gateway::relay::{LocalEndpointServer, Relay};
 use quorate_iam::Authorizer;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_proxies::{GatewayServices, ProxyDependencies, RunningRegionProxies};
+use quorate_proxies::{GatewayEndpointHooks, ProxyDependencies, RunningRegionProxies};
 use quorate_rds::proxies::{Proxy, is_proxy_endpoint};
 use quorate_region::ProcessRole;
 use quorate_region::api_certificate::is_signable;
@@ -103,7 +103,7 @@ impl ProxyGatewayDependencies {
 }
 
 #[async_trait]
-impl GatewayServices for ProxyGatewayDependencies {
+impl GatewayEndpointHooks for ProxyGatewayDependencies {
     async fn acceptor(&self) -> TlsAcceptor {
         let mut config = rustls::ServerConfig::clone(self.tls.acceptor().await.config());
         config.alpn_protocols = vec![b"postgresql".to_vec()];

@@ -13,7 +13,7 @@ use quorate_rds::model::{EventCategory, Instance};
 use quorate_rds_agent::{disk_of, has_failed};
 use quorate_views::metrics::report_retired;
 
-use crate::copies::{RegionWithLiveNodes, evidence_for};
+use crate::copy_repair::{RegionNodeLiveness, evidence_for};
 use crate::node_context::NodeContext;
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -71,7 +71,7 @@ impl RetiredCopyCleaner {
         if due.is_empty() {
             return Ok(());
         }
-        let nodes = RegionWithLiveNodes::read(&self.own.region(), &self.owner.account).await?;
+        let nodes = RegionNodeLiveness::read(&self.own.region(), &self.owner.account).await?;
         for copy in due {
             if let Some(evidence) = evidence_for(&nodes, self.node(), &copy).await? {
                 self.with_copies(move |retired| retired.expire(&copy, evidence, now))

@@ -11,7 +11,7 @@ use quorate_cloudwatch::AlarmNotifier;
 use quorate_delivery::SnsMessage;
 use quorate_gateway::forward::{AwsCallForwarder, DEFAULT, Webhook};
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::delivery_targets::{ConfiguredReceivers, DeliveryDestination};
+use quorate_installation::delivery_targets::{ConfiguredReceivers, EventOrLogDestination};
 use quorate_wire::service::AuthenticatedApiCall;
 
 pub(crate) struct SnsTopicReceivers {
@@ -73,7 +73,7 @@ impl SnsTopicReceivers {
 
     pub(crate) fn reaches(&self, topic: &str) -> bool {
         self.receivers
-            .reach(&DeliveryDestination::Topic(topic.to_owned()))
+            .reach(&EventOrLogDestination::Topic(topic.to_owned()))
     }
 
     pub(crate) async fn publish(&self, topic: &str, message: &SnsMessage) -> Result<(), String> {

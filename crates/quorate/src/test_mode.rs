@@ -1,10 +1,10 @@
 //! Wires test mode into a gateway, including the reset that deletes one access key's tables.
 
 use quorate_dynamodb::api::table_prefix;
-use quorate_gateway::front_door::{AccessKeyResetFn, TestMode};
+use quorate_gateway::front_door::{DeleteAccessKeyTablesFn, TestMode};
 use quorate_installation::config::InstallationConfig;
 use quorate_sdk::{ApiError, DelegatedIdentity, RegionApiClient};
-use quorate_wire::client::texts;
+use quorate_wire::in_process_client::texts;
 use serde_json::json;
 
 /// The gateway's support for test mode; none outside of test mode.
@@ -16,7 +16,7 @@ pub(crate) fn test_mode(
         account: config.account_id.clone(),
         regions: clients.iter().map(|client| client.region.clone()).collect(),
         runtime: tokio::runtime::Handle::current(),
-        reset_key: config.tables_per_key.then(|| -> AccessKeyResetFn {
+        reset_key: config.tables_per_key.then(|| -> DeleteAccessKeyTablesFn {
             Box::new(move |key| Box::pin(reset(clients.clone(), key)))
         }),
     })

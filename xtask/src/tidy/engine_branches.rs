@@ -66,18 +66,18 @@ const ADAPTERS: &[&str] = &[
     "quorate/src/console/sql.rs",
     "quorate/src/data_api_lookup.rs",
     "services/proxies/src/running_proxy.rs",
-    "services/rds/src/clusters/transitions/endpoints.rs",
+    "services/rds/src/clusters/record_changes/endpoints.rs",
     "services/rds/src/proxies/proxy.rs",
     // These paths name the engines' log files.
     "data/engines/",
     "data/postgres/",
-    "services/rds/src/log_file_rpc/reader.rs",
+    "services/rds/src/log_file_rpc/local_log_files.rs",
     "services/rds/src/monitored_instances.rs",
     // These paths may branch on the engine because AWS's API has other names or rules for each.
     "services/rds-api/src/clusters/restore/from_instance.rs",
     "services/rds-api/src/engines/",
     "services/rds-api/src/proxy/proxies.rs",
-    "services/rds-api/src/stored_options.rs",
+    "services/rds-api/src/stored_option_checks.rs",
     "services/rds/src/offerings/version_compatibility.rs",
 ];
 

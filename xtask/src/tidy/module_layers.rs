@@ -7,20 +7,20 @@ use super::source_tree::{SourceFile, SourceTree};
 #[rustfmt::skip]
 const ORDER: &[(&str, &str)] = &[
     ("aurora", "volume_format decide mount_protocol controller agent recovery"),
-    ("autoscaling", "dimension schedule model decide region resource_capacity policy_metrics scaler api"),
-    ("cloudformation", "model error region dynamic_references read_resources drift sam definition run api"),
-    ("cloudtrail", "model parameters event trail lookup service"),
+    ("autoscaling", "dimension schedule model decide region resource_capacity desired_capacity scaler api"),
+    ("cloudformation", "model stack_error region_stacks dynamic_references read_resources drift sam_translator_process definition run api"),
+    ("cloudtrail", "model parameters event audit_writer lookup service"),
     ("cloudwatch", "errors history query region alarms api"),
-    ("data-api", "error cluster_lookup request placeholders statement_result session mysql postgres session_pool service"),
-    ("delivery", "filter model backlog stream_feed batch_retry lambda kinesis log_export notifications region api"),
+    ("data-api", "error service_lookups request placeholders statement_result session mysql postgres session_pool service"),
+    ("delivery", "filter model undelivered_records stream_feed batch_retry lambda kinesis log_export notifications stream_delivery_jobs api"),
     ("dynamodb", "model messages routing throttle transaction_ledger status_report backups global_tables controller host recovery api"),
     ("elasticache", "model offerings events decide simulated controller agent network_exposure recovery api"),
     ("fis", "fault_injector region offerings verdict alarms template experiment targets run api"),
     ("iam", "error model managed_policies account_snapshot session_token directory limited_keys authorization api"),
-    ("kms", "policy_and_grants key key_identifiers unusable_keys key_permissions ciphertext controller api"),
+    ("kms", "policy_and_grants key key_identifiers unusable_keys required_permissions ciphertext controller api"),
     ("proxies", "dependencies accounts proxy_config session_services health metrics running_proxy region_proxies"),
-    ("insights", "statement_redaction load load_grouping store region_history contributor_insights history_replica current_sessions sampler overview api"),
-    ("rds", "offerings model events log_file_rpc snapshot_packs effective_parameters withheld_parameters desired_parameters decide clusters monitored_instances proxies blue_green global master_secrets cross_region controller network_exposure recovery disk_rollback request_field_mapping fixture test_region"),
+    ("insights", "statement_redaction session_counts load_grouping store region_history contributor_insights history_replica current_sessions sampler overview api"),
+    ("rds", "offerings model events log_file_rpc snapshot_pack_transfer effective_parameters withheld_parameters desired_parameters decide clusters monitored_instances proxies blue_green global master_secret_owners cross_region controller endpoint_inventory recovery disk_rollback request_field_mapping fixture test_region"),
     ("secrets", "rotation_schedule master_user_secret owning_databases api controller"),
 ];
 

@@ -28,14 +28,14 @@ use tokio::sync::watch;
 use crate::credentials::sign_with;
 use crate::error::{is_device_failure, is_not_found};
 use crate::folder_durability::ArchiveFolder;
-use crate::identity_check::ExpectedFolderProvider;
+use crate::identity_check::ExpectedFolderNameFn;
 use crate::limits::{
     CLAIMS_MAX, CONNECT_TIMEOUT, DESCRIPTION_BYTES_MAX, REQUEST_TIMEOUT, RETRIES_MAX, RETRY_FOR,
     RETRY_PAUSE, RETRY_PAUSE_MAX,
 };
-use crate::object_metadata::{DataFileId, ObjectMetadata};
+use crate::object_metadata::{DataFileId, ObjectSidecarRecord};
 use crate::{
-    ArchiveBucketConfig, ArchiveConfig, ArchiveError, ArchiveKeyProvider, ArchiveWriterIdentity,
+    ArchiveBucketConfig, ArchiveConfig, ArchiveError, ArchiveKeyProvider, ArchiveObjectOwnership,
     ObjectFingerprint, ObjectName, UserBucketServer,
 };
 
@@ -50,7 +50,7 @@ pub struct Archive {
     config: Arc<ArchiveConfig>,
     pub(crate) bucket_server: Option<Arc<UserBucketServer>>,
     pub(crate) keys: Arc<dyn ArchiveKeyProvider>,
-    pub(crate) landmark: Option<ExpectedFolderProvider>,
+    pub(crate) landmark: Option<ExpectedFolderNameFn>,
 }
 
 struct ArchiveInner {
@@ -63,7 +63,7 @@ struct ArchiveInner {
     is_poisoned: AtomicBool,
     /// Why the last health check found that the bucket cannot read objects back, if it did.
     flaw: Mutex<Option<String>>,
-    owner: watch::Sender<ArchiveWriterIdentity>,
+    owner: watch::Sender<ArchiveObjectOwnership>,
 }
 
 impl fmt::Debug for Archive {
@@ -159,12 +159,12 @@ impl Archive {
     pub(crate) async fn described(
         &self,
         name: &ObjectName,
-    ) -> Result<ObjectMetadata, ArchiveError> {
+    ) -> Result<ObjectSidecarRecord, ArchiveError> {
         let found = self.description(name).await?;
         found.ok_or_else(|| ArchiveError::NotFound { name: name.clone() })
     }
 
-    pub(crate) fn owner(&self) -> &watch::Sender<ArchiveWriterIdentity> {
+    pub(crate) fn owner(&self) -> &watch::Sender<ArchiveObjectOwnership> {
         &self.inner.owner
     }
 
@@ -209,7 +209,7 @@ impl Archive {
     pub(crate) async fn description(
         &self,
         name: &ObjectName,
-    ) -> Result<Option<ObjectMetadata>, ArchiveError> {
+    ) -> Result<Option<ObjectSidecarRecord>, ArchiveError> {
         let doing = self.describe_operation("reading the description of", name);
         let answer = match self.store().get(&self.description_key(name)).await {
             Err(error) if is_not_found(&error) => return Ok(None),
@@ -226,7 +226,7 @@ impl Archive {
             Err(error) if is_not_found(&error) => Ok(None),
             bytes => {
                 let bytes = bytes.map_err(ArchiveError::store(doing))?;
-                ObjectMetadata::decode(name, &bytes).map(Some)
+                ObjectSidecarRecord::decode(name, &bytes).map(Some)
             }
         }
     }
@@ -236,7 +236,7 @@ impl Archive {
     pub(crate) async fn claim(
         &self,
         name: &ObjectName,
-        description: &ObjectMetadata,
+        description: &ObjectSidecarRecord,
     ) -> Result<(), ArchiveError> {
         let data = self.data_key(name, &description.data);
         // A mount can vanish during an upload, and a bucket cannot.

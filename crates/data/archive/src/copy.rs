@@ -5,7 +5,7 @@ use object_store::path::Path as Key;
 
 use crate::error::is_not_found;
 use crate::limits::COPY_BYTES_MAX;
-use crate::object_metadata::ObjectMetadata;
+use crate::object_metadata::ObjectSidecarRecord;
 use crate::upload::UploadInput;
 use crate::{Archive, ArchiveError, ObjectFingerprint, ObjectName};
 
@@ -38,7 +38,7 @@ impl Archive {
                 )
                 .await;
         }
-        let copy = ObjectMetadata {
+        let copy = ObjectSidecarRecord {
             key: source.key.clone(),
             replaces: None,
             data: self.new_data_id()?,
@@ -53,7 +53,7 @@ impl Archive {
     async fn copy_in_place(
         &self,
         from: &ObjectName,
-        source: &ObjectMetadata,
+        source: &ObjectSidecarRecord,
         to: &ObjectName,
         key: &Key,
     ) -> Result<(), ArchiveError> {

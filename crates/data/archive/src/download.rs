@@ -16,7 +16,7 @@ use quorate_cipher::ScratchFile;
 use crate::error::is_not_found;
 use crate::folder_durability::{blocking, sync_folder};
 use crate::limits::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
-use crate::object_metadata::ObjectMetadata;
+use crate::object_metadata::ObjectSidecarRecord;
 use crate::stream_checksum::StreamChecksum;
 use crate::{Archive, ArchiveError, ObjectFingerprint, ObjectName};
 
@@ -139,7 +139,7 @@ impl Archive {
     pub(crate) async fn read(
         &self,
         name: &ObjectName,
-        description: &ObjectMetadata,
+        description: &ObjectSidecarRecord,
     ) -> Result<VerifiedPartStream, ArchiveError> {
         let key = self.data_key(name, &description.data);
         self.check_data(name, &key, description).await?;
@@ -156,7 +156,7 @@ impl Archive {
         &self,
         name: &ObjectName,
         key: &Key,
-        description: &ObjectMetadata,
+        description: &ObjectSidecarRecord,
     ) -> Result<(), ArchiveError> {
         let found = match self.store().head(key).await {
             Err(error) if is_not_found(&error) => {
@@ -180,7 +180,7 @@ impl Archive {
     pub(crate) async fn missing_data(
         &self,
         name: &ObjectName,
-        description: &ObjectMetadata,
+        description: &ObjectSidecarRecord,
     ) -> ArchiveError {
         match self.description(name).await {
             Err(error) => error,
@@ -199,7 +199,7 @@ impl Archive {
         }
     }
 
-    fn parts(&self, name: ObjectName, description: ObjectMetadata) -> PartStream {
+    fn parts(&self, name: ObjectName, description: ObjectSidecarRecord) -> PartStream {
         let archive = self.clone();
         let size_bytes = description.info.size_bytes;
         stream::iter((0..size_bytes).step_by(PART_BYTES))
@@ -220,7 +220,7 @@ type PartStream = BoxStream<'static, Result<Bytes, ArchiveError>>;
 /// Streams an object's parts in order. Reports the end only if the data matches the object's metadata.
 pub(crate) struct VerifiedPartStream {
     name: ObjectName,
-    description: ObjectMetadata,
+    description: ObjectSidecarRecord,
     parts: PartStream,
     summing: StreamChecksum,
 }

@@ -11,7 +11,7 @@ use quorate_cipher::{Cipher, EncryptionKey, TRAILER_BYTES};
 
 use crate::error::is_not_found;
 use crate::folder_durability::blocking;
-use crate::object_metadata::{DataFileId, ObjectMetadata};
+use crate::object_metadata::{DataFileId, ObjectSidecarRecord};
 use crate::upload::{UploadInput, UploadPartReader};
 use crate::{Archive, ArchiveError, ObjectName};
 
@@ -125,10 +125,10 @@ impl Archive {
     async fn replace(
         &self,
         name: &ObjectName,
-        old: &ObjectMetadata,
+        old: &ObjectSidecarRecord,
         key: &EncryptionKey,
     ) -> Result<bool, ArchiveError> {
-        let new = ObjectMetadata {
+        let new = ObjectSidecarRecord {
             data: DataFileId::random(old.data.mark())?,
             replaces: Some(old.data.clone()),
             key: Some(key.id()),
@@ -173,7 +173,7 @@ impl Archive {
     pub(crate) async fn read_range(
         &self,
         name: &ObjectName,
-        description: &ObjectMetadata,
+        description: &ObjectSidecarRecord,
         range: Range<u64>,
     ) -> Result<Bytes, ArchiveError> {
         let Some(id) = &description.key else {
@@ -219,7 +219,7 @@ impl Archive {
     async fn read_stored(
         &self,
         name: &ObjectName,
-        description: &ObjectMetadata,
+        description: &ObjectSidecarRecord,
         range: Range<u64>,
     ) -> Result<Bytes, ArchiveError> {
         match self

@@ -8,7 +8,7 @@ use object_store::path::Path as Key;
 use crate::{Archive, ArchiveError, ObjectName};
 
 /// Names a folder that the right archive has, and that is never empty. None while the archive is new.
-pub(crate) type ExpectedFolderProvider =
+pub(crate) type ExpectedFolderNameFn =
     Arc<dyn Fn() -> Result<Option<ObjectName>, String> + Send + Sync>;
 
 impl Archive {

@@ -34,5 +34,5 @@ pub use error::ArchiveError;
 pub use limits::{NAME_BYTES_MAX, OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 pub use name::ObjectName;
 pub use object_fingerprint::{ObjectFingerprint, Sha256Sum};
-pub use object_ownership::ArchiveWriterIdentity;
+pub use object_ownership::ArchiveObjectOwnership;
 pub use user_bucket::{UserBucket, UserBucketServer, is_bucket_name};

@@ -8,7 +8,7 @@ use crate::archive::Archive;
 use crate::error::ArchiveError;
 use crate::limits::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::name::ObjectName;
-use crate::object_metadata::ObjectMetadata;
+use crate::object_metadata::ObjectSidecarRecord;
 
 const OBJECTS_AT_ONCE: usize = 8;
 
@@ -57,7 +57,7 @@ impl Archive {
     async fn mirror_bytes(
         &self,
         name: &ObjectName,
-        description: &ObjectMetadata,
+        description: &ObjectSidecarRecord,
         target: &Archive,
     ) -> Result<(), ArchiveError> {
         let from = self.data_key(name, &description.data);

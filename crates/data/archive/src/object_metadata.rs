@@ -20,7 +20,7 @@ const ENCRYPTED_VERSION: u32 = 2;
 
 /// An object's metadata, stored in `NAME.meta`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ObjectMetadata {
+pub(crate) struct ObjectSidecarRecord {
     /// The id of the file that holds the archive object's bytes.
     pub(crate) data: DataFileId,
     /// The archive object's size and checksum.
@@ -74,7 +74,7 @@ impl DataFileId {
     }
 }
 
-impl ObjectMetadata {
+impl ObjectSidecarRecord {
     pub(crate) fn stored_bytes(&self) -> u64 {
         stored_bytes(self.info.size_bytes, self.key.is_some())
     }
@@ -98,8 +98,11 @@ impl ObjectMetadata {
         serde_json::to_vec(&written).expect("text and numbers are always JSON")
     }
 
-    /// Reads what [`ObjectMetadata::encode`] wrote; anything else is [`ArchiveError::Corrupt`].
-    pub(crate) fn decode(name: &ObjectName, bytes: &[u8]) -> Result<ObjectMetadata, ArchiveError> {
+    /// Reads what [`ObjectSidecarRecord::encode`] wrote; anything else is [`ArchiveError::Corrupt`].
+    pub(crate) fn decode(
+        name: &ObjectName,
+        bytes: &[u8],
+    ) -> Result<ObjectSidecarRecord, ArchiveError> {
         let corrupt = |expected: String, found: String| ArchiveError::Corrupt {
             name: name.clone(),
             expected,
@@ -123,7 +126,7 @@ impl ObjectMetadata {
                 written.crc32.to_string(),
             ));
         }
-        Ok(ObjectMetadata {
+        Ok(ObjectSidecarRecord {
             data: DataFileId(written.data),
             key: written.key,
             replaces: written.replaces.map(DataFileId),
@@ -163,8 +166,8 @@ mod tests {
         r#""sha256":"0707070707070707070707070707070707070707070707070707070707070707","crc32":2853199394}"#
     );
 
-    fn description() -> ObjectMetadata {
-        ObjectMetadata {
+    fn description() -> ObjectSidecarRecord {
+        ObjectSidecarRecord {
             data: DataFileId(String::from("000102030405060708090a0b0c0d0e0f")),
             key: None,
             replaces: None,
@@ -175,8 +178,8 @@ mod tests {
         }
     }
 
-    fn decode(bytes: &[u8]) -> Result<ObjectMetadata, ArchiveError> {
-        ObjectMetadata::decode(&"a".parse().unwrap(), bytes)
+    fn decode(bytes: &[u8]) -> Result<ObjectSidecarRecord, ArchiveError> {
+        ObjectSidecarRecord::decode(&"a".parse().unwrap(), bytes)
     }
 
     #[test]

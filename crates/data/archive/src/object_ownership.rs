@@ -14,7 +14,7 @@ const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 
 /// A process's identity as a writer of the archive, and the set of archive objects that it may delete.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ArchiveWriterIdentity {
+pub struct ArchiveObjectOwnership {
     /// The id with which this process tags the archive objects that it stores, so that their owner is known.
     pub mark: Option<u32>,
     /// The owner tags of the archive objects that this process may delete, or why they are unknown. `None` stands for objects of
@@ -22,9 +22,9 @@ pub struct ArchiveWriterIdentity {
     pub owns: Result<BTreeSet<Option<u32>>, String>,
 }
 
-impl Default for ArchiveWriterIdentity {
-    fn default() -> ArchiveWriterIdentity {
-        ArchiveWriterIdentity {
+impl Default for ArchiveObjectOwnership {
+    fn default() -> ArchiveObjectOwnership {
+        ArchiveObjectOwnership {
             mark: None,
             owns: Ok(BTreeSet::from([None])),
         }
@@ -33,7 +33,7 @@ impl Default for ArchiveWriterIdentity {
 
 impl Archive {
     /// Sets this process's identity as a writer and owner of archive objects, for this handle and all its clones.
-    pub fn set_owner(&self, owner: ArchiveWriterIdentity) {
+    pub fn set_owner(&self, owner: ArchiveObjectOwnership) {
         self.owner().send_replace(owner);
     }
 

@@ -14,7 +14,7 @@ use crate::download::VerifiedPartStream;
 use crate::encryption::{encrypt_part, stored_bytes};
 use crate::folder_durability::blocking;
 use crate::limits::{OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
-use crate::object_metadata::ObjectMetadata;
+use crate::object_metadata::ObjectSidecarRecord;
 use crate::stream_checksum::StreamChecksum;
 use crate::{Archive, ArchiveError, ObjectFingerprint, ObjectName};
 
@@ -106,7 +106,7 @@ impl Archive {
         let info = self.upload(name, &key, &mut source).await?;
         self.claim(
             name,
-            &ObjectMetadata {
+            &ObjectSidecarRecord {
                 data,
                 info,
                 key: source.cipher.map(|cipher| cipher.key_id()),

@@ -3,12 +3,13 @@
 //! Owns the bookkeeping and the decisions, which are pure, and the files in which a server's data and log are archived. Must not
 //! know what the data means, which engine wrote a log, who archives it, or where objects lie.
 
+mod background_reader;
 mod log_chain;
 mod log_piece;
 mod packs;
-mod read_ahead;
 mod retention;
 
+pub use background_reader::ReadAhead;
 pub use log_chain::{
     ArchivedLogFile, ArchivedLogRun, LogChain, add_file, begin_chain, cut_missing, end_chain,
     open_chain, record_idle_until,
@@ -20,7 +21,6 @@ pub use log_piece::{
 pub use packs::{
     ChunkPack, ChunkPacker, ChunkUnpacker, CompletedChunkPack, PACK_BYTES, PackedSnapshotManifest,
 };
-pub use read_ahead::ReadAhead;
 pub use retention::{
     BASE_AGE_MAX_MS, BASE_PAUSE_MS, BaseBackup, ExpiredBackups, RestorableRange, RestorePlan,
     UnrestorableReason, decide_expiry, decide_restore, is_base_due, restorable, retention_start,

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::listener::{CacheProtocol, ProxyState};
-use crate::memcached;
+use crate::memcached_discovery;
 use crate::redis_request_parser::RedisRequestParser;
 use crate::serverless::{
     ServerlessClusterTopology, ServerlessPeerKind, ServerlessReplyParser, ServerlessRequestFilter,
@@ -77,8 +77,14 @@ async fn serve(
             .serverless
             .is_some()
             .then_some(&*shared.meter);
-        return memcached::relay_metered(client, engine, nodes, (&uncounted, &uncounted), meter)
-            .await;
+        return memcached_discovery::relay_metered(
+            client,
+            engine,
+            nodes,
+            (&uncounted, &uncounted),
+            meter,
+        )
+        .await;
     }
     let (from_client, to_client) = tokio::io::split(client);
     let (from_engine, to_engine) = engine.split();

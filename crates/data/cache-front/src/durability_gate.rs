@@ -27,7 +27,7 @@ const RETRY: Duration = Duration::from_millis(5);
 
 /// A callback with which a cache replica asks its primary whether replicated writes are durable. True means that the server
 /// answered as a primary, so everything that it replicated earlier is durable.
-pub type PrimaryDurabilityCheck =
+pub type ReplicaReadDurabilityCheck =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync>;
 
 /// The engine's replication role, with the servers that must confirm writes before replies are released.
@@ -53,7 +53,7 @@ pub enum EngineReplicationRole {
         /// The address of the shard's primary, according to the catalog.
         primary: SocketAddr,
         /// The callback that asks the primary to confirm durability.
-        confirm: PrimaryDurabilityCheck,
+        confirm: ReplicaReadDurabilityCheck,
     },
 }
 

@@ -13,13 +13,13 @@ mod connection;
 mod durability_gate;
 mod ecpu_meter;
 mod listener;
-pub mod memcached;
+pub mod memcached_discovery;
 mod redis_request_parser;
 mod replication_probe;
 mod serverless;
 mod settings;
 
-pub use durability_gate::{EngineReplicationRole, PrimaryDurabilityCheck};
+pub use durability_gate::{EngineReplicationRole, ReplicaReadDurabilityCheck};
 pub use ecpu_meter::{EcpuMeter, EcpuUsage};
 pub use listener::{CacheProtocol, FrontProxy};
 pub use serverless::SETTLE_COMMAND;

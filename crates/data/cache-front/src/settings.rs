@@ -8,7 +8,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::TlsAcceptor;
 
-use crate::memcached::DiscoveryNodes;
+use crate::memcached_discovery::DiscoveryNodes;
 
 /// A front proxy's settings. They apply to new connections, and to the next login or discovery request of open ones.
 #[derive(Clone, Default)]

@@ -7,7 +7,8 @@ use futures_util::future::{join_all, try_join_all};
 use tokio::time::sleep;
 
 use quorate_dynamo_store::{
-    GlobalReplicationConfig, GlobalReplicationState, GlobalTableEffect, HybridTime, KeySpan,
+    GlobalReplicationConfig, GlobalReplicationState, GlobalTableEffect, GlobalTableKeyRange,
+    HybridTime,
 };
 
 use crate::clock_slew::slew;
@@ -87,8 +88,8 @@ async fn sweep(leader: &impl PartitionLeaderHandle) -> Result<(), ReplicationErr
             sleep(SWEEP_EVERY).await;
             continue;
         }
-        let mut rest =
-            (sharing.swept < sharing.horizon).then(|| KeySpan::from(partition.spec().range));
+        let mut rest = (sharing.swept < sharing.horizon)
+            .then(|| GlobalTableKeyRange::from(partition.spec().range));
         while let Some(span) = rest {
             let page = partition.tombstones(&span)?;
             let marks: Vec<_> = page

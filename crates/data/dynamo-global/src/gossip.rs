@@ -54,7 +54,7 @@ pub trait GossipIo: Sync {
 
 /// State carried between gossip rounds. It may be discarded at any time.
 #[derive(Default)]
-pub struct GossipState {
+pub struct TombstonePurgeGossipState {
     /// A list of the global table's replicas, and the timestamp up to which they all had delivered their writes.
     ///
     /// Tombstones below that timestamp may be purged once all of them confirm that no region is joining. A new region's initial
@@ -63,7 +63,7 @@ pub struct GossipState {
     clock: HybridTime,
 }
 
-impl GossipState {
+impl TombstonePurgeGossipState {
     /// Runs one gossip round.
     ///
     /// # Errors

@@ -11,18 +11,21 @@ mod membership;
 mod messages;
 mod outbound_progress;
 mod partition_leader;
-mod proposer;
+mod paxos_proposer;
 mod receive;
 mod send;
 mod strong_consistency;
 mod strong_write_order;
 
 pub use background_work::{apply_plan, has_work, replicate_and_purge};
-pub use gossip::{GossipIo, GossipPollResult, GossipState};
-pub use membership::{RegionalReplica, RegionalReplicas, ReplicaLifecycle, TableMembership};
+pub use gossip::{GossipIo, GossipPollResult, TombstonePurgeGossipState};
+pub use membership::{
+    RegionalMembershipEntry, RegionalReplicas, ReplicaLifecycle, TableMembership,
+};
 pub use messages::{PeerRegionReply, ReplicationRequest};
 pub use outbound_progress::{
-    OutboundReplicationProgress, ReplicationSyncParameters, partition_progress, table_progress,
+    OutboundReplicationProgress, ReplicationProgressPrerequisites, partition_progress,
+    table_progress,
 };
 pub use partition_leader::{KeyLatch, PartitionLeaderHandle, ReplicationError};
 pub use receive::{PartitionRouter, answer, deliver};

@@ -26,7 +26,7 @@ pub enum ReplicaLifecycle {
 
 /// One region's replica of a global table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RegionalReplica {
+pub struct RegionalMembershipEntry {
     /// The replica's region.
     pub region: RegionName,
     /// The replica's lifecycle state.
@@ -37,11 +37,11 @@ pub struct RegionalReplica {
     pub deletes: bool,
 }
 
-impl RegionalReplica {
+impl RegionalMembershipEntry {
     /// Creates a regular replica, which serves clients and is not a witness.
     #[must_use]
-    pub fn new(region: RegionName, state: ReplicaLifecycle) -> RegionalReplica {
-        RegionalReplica {
+    pub fn new(region: RegionName, state: ReplicaLifecycle) -> RegionalMembershipEntry {
+        RegionalMembershipEntry {
             region,
             state,
             is_witness: false,
@@ -57,7 +57,7 @@ impl RegionalReplica {
 }
 
 /// All regional replicas of a global table, including former ones.
-pub type RegionalReplicas = BTreeMap<RegionalReplicaId, RegionalReplica>;
+pub type RegionalReplicas = BTreeMap<RegionalReplicaId, RegionalMembershipEntry>;
 
 /// A global table's membership, as one region's replica sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,7 +73,7 @@ pub struct TableMembership {
 impl TableMembership {
     /// This region's replica of the global table.
     #[must_use]
-    pub fn here(&self) -> &RegionalReplica {
+    pub fn here(&self) -> &RegionalMembershipEntry {
         &self.members[&self.own]
     }
 
@@ -87,7 +87,7 @@ impl TableMembership {
     }
 
     /// The other regions' replicas that the API shows.
-    pub fn others(&self) -> impl Iterator<Item = (RegionalReplicaId, &RegionalReplica)> {
+    pub fn others(&self) -> impl Iterator<Item = (RegionalReplicaId, &RegionalMembershipEntry)> {
         let all = self.members.iter().map(|(id, member)| (*id, member));
         all.filter(|(id, member)| *id != self.own && member.state != ReplicaLifecycle::Gone)
     }

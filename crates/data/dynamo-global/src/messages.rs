@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use quorate_dynamo_store::{Ballot, HashedItemKey, KeyPage, KeySpan, ReplicatedItemVersion};
+use quorate_dynamo_store::{
+    Ballot, GlobalTableKeyRange, HashedItemKey, KeyPage, ReplicatedItemVersion,
+};
 
 /// A replication request from a global table's partition to another region.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -12,7 +14,7 @@ pub enum ReplicationRequest {
     /// A Paxos accept request: the ballot of the item version being modified, and the proposed new version.
     Accept(Ballot, ReplicatedItemVersion),
     /// Asks the other region for its recent Paxos ballots in this key range. The caller may not have seen them.
-    Recent(KeySpan),
+    Recent(GlobalTableKeyRange),
 }
 
 /// A reply from another region.

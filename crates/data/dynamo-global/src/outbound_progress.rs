@@ -15,7 +15,7 @@ use crate::receive::PartitionRouter;
 /// The values that a global table's partition applies before it reports its replication progress: configuration, clock and
 /// tombstone purge time.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct ReplicationSyncParameters {
+pub struct ReplicationProgressPrerequisites {
     /// The revision of the replication configuration.
     pub revision: u64,
     /// The global table's replication configuration: its regions and consistency mode.
@@ -47,7 +47,7 @@ pub struct OutboundReplicationProgress {
 pub async fn partition_progress(
     leader: &impl PartitionLeaderHandle,
     position: u64,
-    word: &ReplicationSyncParameters,
+    word: &ReplicationProgressPrerequisites,
 ) -> Result<(OutboundReplicationProgress, u64), ReplicationError> {
     let partition = leader.partition();
     leader.confirm().await?;
@@ -104,7 +104,7 @@ pub async fn partition_progress(
 /// When a partition does not answer.
 pub async fn table_progress(
     table: &impl PartitionRouter,
-    word: &ReplicationSyncParameters,
+    word: &ReplicationProgressPrerequisites,
 ) -> Result<OutboundReplicationProgress, ReplicationError> {
     let (mut all, mut last) = table.standing_at(0, word).await?;
     while let Some(position) = last.checked_add(1) {

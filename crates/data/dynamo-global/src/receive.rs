@@ -10,7 +10,7 @@ use quorate_dynamo_store::{
 };
 
 use crate::messages::{PeerRegionReply, ReplicationRequest};
-use crate::outbound_progress::{OutboundReplicationProgress, ReplicationSyncParameters};
+use crate::outbound_progress::{OutboundReplicationProgress, ReplicationProgressPrerequisites};
 use crate::partition_leader::{PartitionLeaderHandle, ReplicationError};
 use crate::strong_write_order::{PATIENCE, admit, comes_in_turn};
 
@@ -31,7 +31,7 @@ pub trait PartitionRouter: Sync {
     fn standing_at(
         &self,
         position: u64,
-        word: &ReplicationSyncParameters,
+        word: &ReplicationProgressPrerequisites,
     ) -> impl Future<Output = Result<(OutboundReplicationProgress, u64), ReplicationError>> + Send;
 }
 

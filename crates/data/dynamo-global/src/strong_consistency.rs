@@ -7,13 +7,13 @@ use futures_util::future::try_join_all;
 use tokio::time::{Instant, timeout};
 
 use quorate_dynamo_store::{
-    Ballot, HashedItemKey, ItemWriteRejection, ItemWriteResponse, KeySpan, Partition,
+    Ballot, GlobalTableKeyRange, HashedItemKey, ItemWriteRejection, ItemWriteResponse, Partition,
     VersionPaxosMetadata, WriteOp,
 };
 
 use crate::messages::{PeerRegionReply, ReplicationRequest};
 use crate::partition_leader::{PartitionLeaderHandle, ReplicationError, until};
-use crate::proposer::{PaxosProposer, ask_all, first_reply};
+use crate::paxos_proposer::{PaxosProposer, ask_all, first_reply};
 
 /// Timeout for all Paxos rounds of one write. It is shorter than the gateway's timeout.
 const ROUNDS_TIMEOUT: Duration = Duration::from_secs(4);
@@ -162,7 +162,7 @@ async fn write_in_rounds(
 /// As [`write`].
 pub async fn catch_up(
     leader: &impl PartitionLeaderHandle,
-    span: KeySpan,
+    span: GlobalTableKeyRange,
 ) -> Result<(), ReplicationError> {
     leader.confirm().await?;
     let mut rest = Some(span.clone());

@@ -6,8 +6,8 @@
 mod error;
 mod expression;
 pub mod json;
-mod key;
 pub mod key_codec;
+mod key_schema;
 pub mod legacy;
 mod number;
 pub mod partiql;
@@ -20,7 +20,7 @@ pub use expression::{
     Condition, ConditionParameterKind, EXPRESSION_BYTES_MAX, KeyCondition, ParsedUpdate,
     Placeholders, Projection, SortKeyCondition, UpdateExpressionResult, check_scalar_keys,
 };
-pub use key::{EncodedKey, HASH_KEY_BYTES_MAX, KeySchema, RANGE_KEY_BYTES_MAX};
+pub use key_schema::{EncodedKey, HASH_KEY_BYTES_MAX, KeySchema, RANGE_KEY_BYTES_MAX};
 pub use number::{Number, NumberError};
 pub use path::{DocumentPath, PathStep, check_name};
 pub use size::{ITEM_BYTES_MAX, item_bytes, value_bytes};

@@ -9,8 +9,8 @@ use std::time::Instant;
 use quorate_dynamo_lang::json::read_item;
 use quorate_dynamo_lang::{Item, KeySchema, ScalarType};
 use quorate_dynamo_store::{
-    GlobalIndex, HashRange, IndexProjection, Latch, LocalIndex, PartitionId, PartitionOwnerKind,
-    PartitionSpec, PartitionStore, StoredTableId, WriteOp,
+    GlobalIndex, HashRange, IndexProjection, Latch, LocalIndex, NodePartitionStore, PartitionId,
+    PartitionOwnerKind, PartitionSpec, StoredTableId, WriteOp,
 };
 
 /// The number of writes in each benchmark run.
@@ -73,7 +73,7 @@ fn item(n: usize) -> Item {
 
 async fn measure(name: &str, spec: PartitionSpec, batch: usize) {
     let folder = tempfile::tempdir().unwrap();
-    let store = PartitionStore::open(folder.path()).unwrap();
+    let store = NodePartitionStore::open(folder.path()).unwrap();
     let schema = spec.schema.clone();
     let partition = store.create(PartitionId(1), spec).unwrap();
     let ops: Vec<WriteOp> = (0..WRITES)

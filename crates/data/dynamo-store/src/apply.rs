@@ -6,20 +6,20 @@
 
 use std::io;
 
-use crate::bytes::Bytes;
 use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::StoreError;
 use crate::global_table::VersionPaxosMetadata;
 use crate::key_layout::{self, TableRowKind};
-use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, PartitionEffect, WriteEffect};
+use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, ItemWriteLogEntry, LoggedPartitionChange};
 use crate::partition::{Partition, PartitionSchemaMetadata};
 use crate::partition_spec::position_of;
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding::{self, StoredItem};
 use crate::write_batch::StagedWriteBatch;
 
 impl Partition {
     /// Atomically applies effects and records `mark`, the applied log position. Returns each effect's encoded [`ApplyOutcome`]. Does
-    /// not fsync: see [`crate::PartitionStore::flush`]. Does nothing if that mark is already recorded.
+    /// not fsync: see [`crate::NodePartitionStore::flush`]. Does nothing if that mark is already recorded.
     ///
     /// # Errors
     /// When an effect is damaged or the database fails; the partition is stopped then.
@@ -38,35 +38,41 @@ impl Partition {
         }
         let mut outcomes = Vec::with_capacity(effects.len());
         for bytes in effects {
-            outcomes.push(work.apply(PartitionEffect::decode(bytes)?)?);
+            outcomes.push(work.apply(LoggedPartitionChange::decode(bytes)?)?);
         }
-        work.head.mark = Some(Bytes(mark.to_vec()));
+        work.head.mark = Some(SerdeByteString(mark.to_vec()));
         work.commit()?;
         Ok(outcomes)
     }
 }
 
 impl StagedWriteBatch<'_> {
-    fn apply(&mut self, effect: PartitionEffect) -> Result<ApplyOutcome, StoreError> {
+    fn apply(&mut self, effect: LoggedPartitionChange) -> Result<ApplyOutcome, StoreError> {
         match effect {
-            PartitionEffect::Write(write) => self.apply_write(write),
-            PartitionEffect::Prepare(prepare) => self.apply_prepare(prepare),
-            PartitionEffect::Commit { txn } => self.apply_commit(txn, None),
-            PartitionEffect::CommitAt { txn, stamp_ms } => self.apply_commit(txn, Some(stamp_ms)),
-            PartitionEffect::SetTaps { taps, clock_ms } => Ok(self.apply_taps(taps, clock_ms)),
-            PartitionEffect::Release { taps } => Ok(self.apply_release(&taps)),
-            PartitionEffect::Share(effect) => self.apply_share(effect),
-            PartitionEffect::Abort { txn } => self.apply_abort(txn),
-            PartitionEffect::TrimOutbox { upto } => self.apply_trim(upto),
-            PartitionEffect::IndexBatch { source, entries } => self.apply_batch(source, entries),
-            PartitionEffect::Fence { source } => self.apply_fence(source),
-            PartitionEffect::Split {
+            LoggedPartitionChange::Write(write) => self.apply_write(write),
+            LoggedPartitionChange::Prepare(prepare) => self.apply_prepare(prepare),
+            LoggedPartitionChange::Commit { txn } => self.apply_commit(txn, None),
+            LoggedPartitionChange::CommitAt { txn, stamp_ms } => {
+                self.apply_commit(txn, Some(stamp_ms))
+            }
+            LoggedPartitionChange::SetTaps { taps, clock_ms } => {
+                Ok(self.apply_taps(taps, clock_ms))
+            }
+            LoggedPartitionChange::Release { taps } => Ok(self.apply_release(&taps)),
+            LoggedPartitionChange::Share(effect) => self.apply_share(effect),
+            LoggedPartitionChange::Abort { txn } => self.apply_abort(txn),
+            LoggedPartitionChange::TrimOutbox { upto } => self.apply_trim(upto),
+            LoggedPartitionChange::IndexBatch { source, entries } => {
+                self.apply_batch(source, entries)
+            }
+            LoggedPartitionChange::Fence { source } => self.apply_fence(source),
+            LoggedPartitionChange::Split {
                 at,
                 right,
                 right_items,
                 right_bytes,
             } => self.apply_split(at, right, right_items, right_bytes),
-            PartitionEffect::SetIndexes {
+            LoggedPartitionChange::SetIndexes {
                 global_indexes,
                 ttl_attribute,
             } => {
@@ -84,7 +90,7 @@ impl StagedWriteBatch<'_> {
                 }
                 Ok(ApplyOutcome::Applied)
             }
-            PartitionEffect::Backfill {
+            LoggedPartitionChange::Backfill {
                 index,
                 after,
                 limit,
@@ -93,14 +99,14 @@ impl StagedWriteBatch<'_> {
     }
 
     /// Why a write can no longer be applied, if so: the partition has split, or its indexes have changed, since it was evaluated.
-    pub(crate) fn outdated(&self, write: &WriteEffect) -> Option<ApplyOutcome> {
+    pub(crate) fn outdated(&self, write: &ItemWriteLogEntry) -> Option<ApplyOutcome> {
         if !self.spec().range.contains(write.position()) {
             return Some(ApplyOutcome::WrongPartition);
         }
         (write.revision != self.described.revision).then_some(ApplyOutcome::Stale)
     }
 
-    fn apply_write(&mut self, write: WriteEffect) -> Result<ApplyOutcome, StoreError> {
+    fn apply_write(&mut self, write: ItemWriteLogEntry) -> Result<ApplyOutcome, StoreError> {
         if let Some(outcome) = self.outdated(&write) {
             return Ok(outcome);
         }
@@ -114,7 +120,7 @@ impl StagedWriteBatch<'_> {
     }
 
     /// Writes an item and its derived rows.
-    pub(crate) fn write(&mut self, write: WriteEffect) -> Result<(), StoreError> {
+    pub(crate) fn write(&mut self, write: ItemWriteLogEntry) -> Result<(), StoreError> {
         self.count(&write);
         self.write_collection(&write)?;
         let table = self.spec().table;
@@ -135,7 +141,7 @@ impl StagedWriteBatch<'_> {
         Ok(())
     }
 
-    fn count(&mut self, write: &WriteEffect) {
+    fn count(&mut self, write: &ItemWriteLogEntry) {
         let head = &mut self.head;
         if let Some(old) = write.old_bytes {
             head.items = head.items.saturating_sub(1);
@@ -147,7 +153,7 @@ impl StagedWriteBatch<'_> {
         }
     }
 
-    fn write_collection(&mut self, write: &WriteEffect) -> Result<(), StoreError> {
+    fn write_collection(&mut self, write: &ItemWriteLogEntry) -> Result<(), StoreError> {
         if self.spec().local_indexes.is_empty() || write.collection_delta == 0 {
             return Ok(());
         }
@@ -177,7 +183,7 @@ impl StagedWriteBatch<'_> {
     }
 
     /// Writes index rows, outbox entries and the TTL entry of an item.
-    fn write_derived(&mut self, write: &WriteEffect) -> Result<(), StoreError> {
+    fn write_derived(&mut self, write: &ItemWriteLogEntry) -> Result<(), StoreError> {
         let record = match &write.image {
             Some(image) => Some(value_encoding::decode_record(&image.0)?),
             None => None,
@@ -206,7 +212,7 @@ impl StagedWriteBatch<'_> {
 
     fn write_local(
         &mut self,
-        write: &WriteEffect,
+        write: &ItemWriteLogEntry,
         record: Option<&StoredItem>,
     ) -> Result<(), StoreError> {
         let described = std::sync::Arc::clone(&self.described);
@@ -243,15 +249,15 @@ impl StagedWriteBatch<'_> {
         if let Some(row) = derived_rows::global_key(&described.spec, index, &record.item) {
             let image = IndexedItemAttributes::global(&described.spec, index).row(record);
             let place = (index.id, record.version, base_position);
-            self.send(place, Bytes(row), Some(Bytes(image)));
+            self.send(place, SerdeByteString(row), Some(SerdeByteString(image)));
         }
     }
 
     fn send(
         &mut self,
         (index, version, base_position): (u16, u64, u64),
-        row: Bytes,
-        image: Option<Bytes>,
+        row: SerdeByteString,
+        image: Option<SerdeByteString>,
     ) {
         let sequence = self.head.outbox_next;
         self.head.outbox_next += 1;

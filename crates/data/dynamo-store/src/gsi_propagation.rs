@@ -5,12 +5,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::bytes::Bytes;
 use crate::error::StoreError;
 use crate::key_layout::{self, TableRowKind};
 use crate::log_effect::{ApplyOutcome, GsiOutboxEntry};
 use crate::partition::Partition;
 use crate::partition_spec::{GsiSenderId, PartitionOwnerKind, position_of};
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;
 
@@ -158,7 +158,7 @@ impl StagedWriteBatch<'_> {
             self.head.bytes = self.head.bytes.saturating_sub(u64::from(there.bytes));
             self.remove(row.clone());
         }
-        if let Some(Bytes(image)) = entry.image {
+        if let Some(SerdeByteString(image)) = entry.image {
             self.head.items += 1;
             self.head.bytes += u64::from(value_encoding::decode_record(&image)?.bytes);
             self.put(row, image);

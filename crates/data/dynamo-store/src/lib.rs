@@ -1,6 +1,6 @@
 //! One partition of a table: items, indexes, deterministic apply.
 //!
-//! A node has one [`PartitionStore`], and in it a [`Partition`] for each replica that it holds. The leader *evaluates* a write
+//! A node has one [`NodePartitionStore`], and in it a [`Partition`] for each replica that it holds. The leader *evaluates* a write
 //! under a latch against its own state, which gives an effect; every replica *applies* effects in the log's order.
 //!
 //! Owns the layout on disk, what an effect means, secondary indexes, locks of transactions and TTL. Must not know of Raft, of
@@ -12,8 +12,8 @@
 
 mod apply;
 mod bulk_load;
-mod bytes;
 mod changes;
+mod configurable_limits;
 mod derived_rows;
 mod error;
 mod global_table;
@@ -21,7 +21,6 @@ mod gsi_propagation;
 mod hash_range_rows;
 mod key_layout;
 mod latch;
-mod limits;
 mod log_effect;
 mod net_changes;
 mod partition;
@@ -31,11 +30,12 @@ mod query;
 mod raft_snapshot;
 mod result_page;
 mod scan;
+mod serde_byte_string;
 mod split;
 mod store;
 mod tombstone_compaction;
 mod transaction;
-mod ttl;
+mod ttl_index;
 mod value_encoding;
 mod write;
 mod write_batch;
@@ -48,19 +48,19 @@ pub use bulk_load::{
     BulkLoadBatch, BulkLoadRows, GsiBackfillPage, UnsortedBulkLoadItems, UnsortedGsiRows,
 };
 pub use changes::{
-    ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLogMetadata, ChangeLogSnapshot,
+    ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLogMetadata, ChangeLogReadView,
     ChangePage, ChangeSequence, EncodedItem, ItemChange, ShardId, StreamShard,
 };
+pub use configurable_limits::StoreLimits;
 pub use error::{ItemWriteRejection, ReadError, StoreError};
 pub use global_table::{
     Ballot, GlobalReplicationConfig, GlobalReplicationState, GlobalTableEffect,
-    GlobalWriteTimestamp, HybridTime, KeyPage, KeySpan, PaxosRegister, PeerRegionSendState,
-    RegionWriteAdmission, RegionalReplicaId, ReplicatedItemVersion, ReplicationQueueEntry,
-    VersionPaxosMetadata,
+    GlobalTableKeyRange, GlobalWriteTimestamp, HybridTime, KeyPage, PaxosRegister,
+    PeerRegionSendState, RegionWriteAdmission, RegionalReplicaId, ReplicatedItemVersion,
+    ReplicationQueueEntry, VersionPaxosMetadata,
 };
 pub use latch::{Latch, LatchTimeout};
-pub use limits::StoreLimits;
-pub use log_effect::{ApplyOutcome, GsiOutboxEntry, PartitionEffect};
+pub use log_effect::{ApplyOutcome, GsiOutboxEntry, LoggedPartitionChange};
 pub use net_changes::NetItemChangeMap;
 pub use partition::{ItemReadResult, Partition, PartitionSizeStats};
 pub use partition_spec::{
@@ -72,6 +72,6 @@ pub use query::QueryPageRequest;
 pub use result_page::{PageReadOptions, ReadIndexSelector, ResultPage};
 pub use scan::ScanPageRequest;
 pub use split::PartitionSplitPoint;
-pub use store::PartitionStore;
+pub use store::NodePartitionStore;
 pub use transaction::{PrepareOutcome, PreparedTransactionLocks};
 pub use write::{EvaluatedWrite, IndexCapacityUnits, ItemWriteResponse, WriteOp};

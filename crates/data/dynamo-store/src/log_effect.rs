@@ -6,21 +6,21 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::bytes::Bytes;
 use crate::changes::{ChangeConsumerId, ChangeConsumers, ChangeSequence};
 use crate::error::StoreError;
 use crate::global_table::GlobalTableEffect;
 use crate::partition_spec::{GlobalIndex, GsiSenderId, PartitionId, TxnId, position_of};
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding;
 
-/// One state change of a partition, as its Raft log stores it. Serialize it with [`PartitionEffect::encode`].
+/// One state change of a partition, as its Raft log stores it. Serialize it with [`LoggedPartitionChange::encode`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum PartitionEffect {
+pub enum LoggedPartitionChange {
     /// Writes one item. Built by `evaluate`.
-    Write(WriteEffect),
+    Write(ItemWriteLogEntry),
     /// Locks items for a transaction. Built by `prepare`.
-    Prepare(PrepareEffect),
+    Prepare(PrepareTransactionEntry),
     /// Commits a prepared transaction. Logs of format 1 have this in place of `CommitAt`.
     Commit {
         /// The transaction to commit.
@@ -102,10 +102,10 @@ pub enum PartitionEffect {
 
 /// The Raft log entry that writes one item.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WriteEffect {
-    pub(crate) key: Bytes,
+pub struct ItemWriteLogEntry {
+    pub(crate) key: SerdeByteString,
     /// The encoded item as it is stored after the write; none for a delete.
-    pub(crate) image: Option<Bytes>,
+    pub(crate) image: Option<SerdeByteString>,
     pub(crate) version: u64,
     /// The revision of the partition's index definitions when the write was evaluated.
     pub(crate) revision: u32,
@@ -122,7 +122,7 @@ pub struct WriteEffect {
     pub(crate) by_service: bool,
 }
 
-impl WriteEffect {
+impl ItemWriteLogEntry {
     pub(crate) fn position(&self) -> u64 {
         position_of(&self.key.0).unwrap_or(0)
     }
@@ -133,14 +133,14 @@ impl WriteEffect {
 pub(crate) struct IndexRowChange {
     pub(crate) index: u16,
     /// The key of the item's old row in the index, if the write deletes that row.
-    pub(crate) gone: Option<Bytes>,
+    pub(crate) gone: Option<SerdeByteString>,
     /// Whether the write stores a row for the item's new content in the index.
     pub(crate) put: bool,
 }
 
 /// The Raft log entry that locks items for a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PrepareEffect {
+pub struct PrepareTransactionEntry {
     pub(crate) txn: TxnId,
     pub(crate) record: StoredPreparedTransaction,
 }
@@ -149,9 +149,9 @@ pub struct PrepareEffect {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredPreparedTransaction {
     pub(crate) at_ms: u64,
-    pub(crate) writes: Vec<WriteEffect>,
+    pub(crate) writes: Vec<ItemWriteLogEntry>,
     /// The keys of the items that the transaction locks, both those that it writes and those that it only checks.
-    pub(crate) keys: Vec<Bytes>,
+    pub(crate) keys: Vec<SerdeByteString>,
 }
 
 /// One change for a global index.
@@ -163,8 +163,8 @@ pub struct GsiOutboxEntry {
     pub index: u16,
     pub(crate) version: u64,
     pub(crate) base_position: u64,
-    pub(crate) row: Bytes,
-    pub(crate) image: Option<Bytes>,
+    pub(crate) row: SerdeByteString,
+    pub(crate) image: Option<SerdeByteString>,
 }
 
 impl GsiOutboxEntry {
@@ -187,7 +187,7 @@ impl GsiOutboxEntry {
     }
 }
 
-impl PartitionEffect {
+impl LoggedPartitionChange {
     /// Serializes the effect for the Raft log.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
@@ -198,14 +198,14 @@ impl PartitionEffect {
     ///
     /// # Errors
     /// When it is damaged or of another format.
-    pub fn decode(bytes: &[u8]) -> Result<PartitionEffect, StoreError> {
+    pub fn decode(bytes: &[u8]) -> Result<LoggedPartitionChange, StoreError> {
         value_encoding::decode(bytes, "effect")
     }
 
     /// Whether this is a TTL deletion.
     #[must_use]
     pub fn is_ttl_deletion(&self) -> bool {
-        matches!(self, PartitionEffect::Write(write) if write.by_service)
+        matches!(self, LoggedPartitionChange::Write(write) if write.by_service)
     }
 }
 

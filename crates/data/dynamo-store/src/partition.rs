@@ -10,17 +10,17 @@ use quorate_dynamo_lang::Item;
 use quorate_journal::encrypted::{EncryptedDatabase, EncryptedKeyspace};
 use serde::{Deserialize, Serialize};
 
-use crate::bytes::Bytes;
 use crate::changes::ChangeLogMetadata;
+use crate::configurable_limits::StoreLimits;
 use crate::error::{ReadError, StoreError};
 use crate::global_table::GlobalReplicationState;
 use crate::key_layout::{self, TableRowKind};
 use crate::latch::{Latch, LatchTable, LatchTimeout};
-use crate::limits::StoreLimits;
 use crate::partition_spec::{GsiSenderId, HashedItemKey, PartitionId, PartitionSpec, TxnId};
 use crate::pipelined_writes::{PendingItemImages, PipelinedWriteGuard};
+use crate::serde_byte_string::SerdeByteString;
 use crate::store::OpenPartitions;
-use crate::tombstone_compaction::TombstoneCompactionStats;
+use crate::tombstone_compaction::TombstoneCompactionTrigger;
 use crate::value_encoding;
 use crate::write::EvaluatedWrite;
 
@@ -30,7 +30,7 @@ pub(crate) struct NodeKeyValueDatabase {
     pub(crate) db: EncryptedDatabase,
     pub(crate) rows: EncryptedKeyspace,
     pub(crate) limits: StoreLimits,
-    pub(crate) dead: Arc<TombstoneCompactionStats>,
+    pub(crate) dead: Arc<TombstoneCompactionTrigger>,
 }
 
 /// The metadata of a DynamoDB partition that rarely changes, such as its schema and index definitions.
@@ -48,7 +48,7 @@ pub(crate) struct PartitionSchemaMetadata {
 
 /// Whether the partition's stored state is usable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum PartitionStorageStatus {
+pub(crate) enum PartitionLifecycleState {
     Serving,
     /// A Raft snapshot is being installed, and only some of its rows are stored.
     Loading,
@@ -59,8 +59,8 @@ pub(crate) enum PartitionStorageStatus {
 /// Partition metadata that changes with every batch of applied Raft log entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PartitionApplyState {
-    pub(crate) status: PartitionStorageStatus,
-    pub(crate) mark: Option<Bytes>,
+    pub(crate) status: PartitionLifecycleState,
+    pub(crate) mark: Option<SerdeByteString>,
     pub(crate) items: u64,
     pub(crate) bytes: u64,
     pub(crate) outbox_next: u64,
@@ -80,7 +80,7 @@ pub(crate) struct PartitionApplyState {
 }
 
 impl PartitionApplyState {
-    pub(crate) fn empty(status: PartitionStorageStatus) -> PartitionApplyState {
+    pub(crate) fn empty(status: PartitionLifecycleState) -> PartitionApplyState {
         PartitionApplyState {
             status,
             mark: None,
@@ -234,7 +234,7 @@ impl Partition {
     /// Whether a snapshot install is incomplete. The partition has no state until one completes.
     #[must_use]
     pub fn is_loading(&self) -> bool {
-        self.inner.state().head.status == PartitionStorageStatus::Loading
+        self.inner.state().head.status == PartitionLifecycleState::Loading
     }
 
     /// The partition's item count, size, outbox length and lock count.
@@ -383,8 +383,8 @@ impl PartitionInner {
         self.check_poison()?;
         let state = self.state();
         match state.head.status {
-            PartitionStorageStatus::Serving => Ok(state),
-            PartitionStorageStatus::Loading | PartitionStorageStatus::Removing => {
+            PartitionLifecycleState::Serving => Ok(state),
+            PartitionLifecycleState::Loading | PartitionLifecycleState::Removing => {
                 Err(StoreError::Loading)
             }
         }

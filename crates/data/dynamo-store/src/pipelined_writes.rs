@@ -10,8 +10,8 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::bytes::Bytes;
 use crate::partition_spec::HashedItemKey;
+use crate::serde_byte_string::SerdeByteString;
 
 /// The state that an item will have once its newest in-flight write is applied.
 #[derive(Debug, Clone)]
@@ -21,7 +21,7 @@ pub(crate) struct PendingItemImage {
     /// The revision of the index definitions when the in-flight write was evaluated.
     pub(crate) revision: u32,
     /// The encoded item after the in-flight write; none if the item will not exist then.
-    pub(crate) stored: Option<Bytes>,
+    pub(crate) stored: Option<SerdeByteString>,
 }
 
 /// For each item of a partition with uncommitted writes, the state that it will have once they are applied.
@@ -45,7 +45,7 @@ impl PendingItemImages {
         key: &HashedItemKey,
         epoch: u64,
         revision: u32,
-        stored: Option<Bytes>,
+        stored: Option<SerdeByteString>,
     ) -> PipelinedWriteGuard {
         let serial = self.serial.fetch_add(1, Ordering::Relaxed);
         let image = PendingItemImage {

@@ -16,17 +16,17 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 use quorate_journal::encrypted::DatabaseReadSnapshot;
 
-use crate::bytes::Bytes;
 use crate::changes::ChangeLogMetadata;
 use crate::error::StoreError;
 use crate::global_table::GlobalReplicationState;
 use crate::hash_range_rows;
 use crate::key_layout::{self, TableRowKind};
 use crate::partition::{
-    Partition, PartitionApplyState, PartitionInner, PartitionSchemaMetadata,
-    PartitionStorageStatus, VisiblePartitionState,
+    Partition, PartitionApplyState, PartitionInner, PartitionLifecycleState,
+    PartitionSchemaMetadata, VisiblePartitionState,
 };
 use crate::partition_spec::{PartitionSpec, position_of};
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding;
 
 const MAGIC: [u8; 4] = *b"QDPS";
@@ -92,7 +92,7 @@ impl Partition {
         let old = inner.state();
         inner.note(
             &described,
-            &PartitionApplyState::empty(PartitionStorageStatus::Loading),
+            &PartitionApplyState::empty(PartitionLifecycleState::Loading),
             true,
         )?;
         for spec in [old.spec(), &described.spec] {
@@ -105,8 +105,8 @@ impl Partition {
         source.end()?;
         head.log = ChangeLogMetadata::load(&inner.shared, inner.id)?;
         head.sharing = GlobalReplicationState::load(&inner.shared, inner.id)?;
-        head.status = PartitionStorageStatus::Serving;
-        head.mark = Some(Bytes(mark.to_vec()));
+        head.status = PartitionLifecycleState::Serving;
+        head.mark = Some(SerdeByteString(mark.to_vec()));
         Ok(inner.note(&described, &head, true)?)
     }
 }

@@ -5,14 +5,14 @@
 
 use quorate_journal::encrypted::EncryptedRow;
 
-use crate::bytes::Bytes;
 use crate::error::StoreError;
 use crate::key_layout::{self, TableRowKind};
 use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, StoredPreparedTransaction};
 use crate::partition::{
-    Partition, PartitionApplyState, PartitionSchemaMetadata, PartitionStorageStatus,
+    Partition, PartitionApplyState, PartitionLifecycleState, PartitionSchemaMetadata,
 };
 use crate::partition_spec::{GsiSenderId, HashRange, PartitionId, position_of};
+use crate::serde_byte_string::SerdeByteString;
 use crate::transaction::txn_of;
 use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;
@@ -132,7 +132,7 @@ impl StagedWriteBatch<'_> {
             partition: self.inner.id,
             generation: left.generation,
         });
-        let mut head = PartitionApplyState::empty(PartitionStorageStatus::Serving);
+        let mut head = PartitionApplyState::empty(PartitionLifecycleState::Serving);
         head.outbox_next = self.head.outbox_next;
         head.items = right_items.min(self.head.items);
         head.bytes = right_bytes.min(self.head.bytes);
@@ -176,7 +176,8 @@ impl StagedWriteBatch<'_> {
         right: PartitionId,
         head: &mut PartitionApplyState,
     ) -> Result<(), StoreError> {
-        let upper = |key: &Bytes| position_of(&key.0).is_some_and(|position| position >= at);
+        let upper =
+            |key: &SerdeByteString| position_of(&key.0).is_some_and(|position| position >= at);
         for (row, value) in self.prefix(&key_layout::transactions(self.inner.id))? {
             let txn = txn_of(&row)?;
             let mut lower: StoredPreparedTransaction =

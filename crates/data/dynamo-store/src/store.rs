@@ -1,7 +1,7 @@
 //! All partitions' replicas on one node, in one fjall database.
 //!
 //! Owns which partitions there are. Batches are not synced when they are applied: the replicated log is the truth, and after a
-//! crash it is applied again from each partition's applied position. The log must be kept up to the last [`PartitionStore::flush`].
+//! crash it is applied again from each partition's applied position. The log must be kept up to the last [`NodePartitionStore::flush`].
 //!
 //! Invariant: no two partitions of one table have a hash position in common.
 
@@ -15,14 +15,14 @@ use quorate_cipher::Cipher;
 use quorate_journal::encrypted::EncryptedDatabase;
 
 use crate::changes::ChangeLogMetadata;
+use crate::configurable_limits::StoreLimits;
 use crate::error::StoreError;
 use crate::global_table::GlobalReplicationState;
 use crate::hash_range_rows;
 use crate::key_layout;
-use crate::limits::StoreLimits;
 use crate::partition::{
-    NodeKeyValueDatabase, Partition, PartitionApplyState, PartitionSchemaMetadata,
-    PartitionStorageStatus,
+    NodeKeyValueDatabase, Partition, PartitionApplyState, PartitionLifecycleState,
+    PartitionSchemaMetadata,
 };
 use crate::partition_spec::{PartitionId, PartitionSpec};
 use crate::value_encoding;
@@ -58,24 +58,24 @@ impl OpenPartitions {
 
 /// The store of one node. Cheap to clone.
 #[derive(Clone)]
-pub struct PartitionStore {
+pub struct NodePartitionStore {
     pub(crate) shared: NodeKeyValueDatabase,
     pub(crate) registry: Arc<OpenPartitions>,
 }
 
-impl std::fmt::Debug for PartitionStore {
+impl std::fmt::Debug for NodePartitionStore {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("Store").field(&self.partitions()).finish()
     }
 }
 
-impl PartitionStore {
+impl NodePartitionStore {
     /// Opens a store that only this process can read, for tests. `folder` is made when it is not there.
     ///
     /// # Errors
     /// When the database cannot be opened, or holds what this build does not read.
-    pub fn open(folder: &Path) -> Result<PartitionStore, StoreError> {
-        PartitionStore::open_with(folder, &Cipher::ephemeral(), StoreLimits::default())
+    pub fn open(folder: &Path) -> Result<NodePartitionStore, StoreError> {
+        NodePartitionStore::open_with(folder, &Cipher::ephemeral(), StoreLimits::default())
     }
 
     /// Opens the node's item store as `open` does, with this encryption key and these limits.
@@ -86,13 +86,13 @@ impl PartitionStore {
         folder: &Path,
         cipher: &Cipher,
         limits: StoreLimits,
-    ) -> Result<PartitionStore, StoreError> {
+    ) -> Result<NodePartitionStore, StoreError> {
         // Journal writes wait in memory for a flush: the Raft log replays whatever a crash loses.
         let db = EncryptedDatabase::open(folder, cipher, |builder| {
             builder.manual_journal_persist(true)
         })?;
         let rows = db.keyspace("rows", KeyspaceCreateOptions::default)?;
-        let store = PartitionStore {
+        let store = NodePartitionStore {
             shared: NodeKeyValueDatabase {
                 db,
                 rows,
@@ -118,7 +118,7 @@ impl PartitionStore {
             let mut head: PartitionApplyState = value_encoding::decode(&head, "head")?;
             head.log = ChangeLogMetadata::load(&self.shared, id)?;
             head.sharing = GlobalReplicationState::load(&self.shared, id)?;
-            if head.status == PartitionStorageStatus::Removing {
+            if head.status == PartitionLifecycleState::Removing {
                 hash_range_rows::remove_partition(&self.shared, id, &described.spec)?;
                 continue;
             }
@@ -140,14 +140,14 @@ impl PartitionStore {
     /// # Errors
     /// When a partition with this id exists, or one of the same table overlaps the range.
     pub fn create(&self, id: PartitionId, spec: PartitionSpec) -> Result<Partition, StoreError> {
-        self.create_as(id, spec, PartitionStorageStatus::Serving)
+        self.create_as(id, spec, PartitionLifecycleState::Serving)
     }
 
     pub(crate) fn create_as(
         &self,
         id: PartitionId,
         spec: PartitionSpec,
-        status: PartitionStorageStatus,
+        status: PartitionLifecycleState,
     ) -> Result<Partition, StoreError> {
         let creating = &self.registry.creating;
         let _one = creating.lock().unwrap_or_else(PoisonError::into_inner);
@@ -200,7 +200,7 @@ impl PartitionStore {
         let inner = &partition.inner;
         let _one = inner.applying();
         let state = inner.state();
-        let head = PartitionApplyState::empty(PartitionStorageStatus::Removing);
+        let head = PartitionApplyState::empty(PartitionLifecycleState::Removing);
         inner.set_state(Arc::clone(&state.described), head.clone());
         let row = key_layout::head_row(id);
         self.shared
@@ -217,7 +217,7 @@ impl PartitionStore {
         Ok(self.shared.db.sync()?)
     }
 
-    /// Whether deleted rows take so much space or time that [`PartitionStore::drop_dead_rows`] is worth its cost.
+    /// Whether deleted rows take so much space or time that [`NodePartitionStore::drop_dead_rows`] is worth its cost.
     #[must_use]
     pub fn has_much_waste(&self) -> bool {
         self.shared.has_much_waste()

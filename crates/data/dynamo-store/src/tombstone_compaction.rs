@@ -23,14 +23,14 @@ const NO_ROW: [u8; 1] = [u8::MAX];
 
 /// In-memory tombstone statistics, which the database's files do not record.
 #[derive(Debug, Default)]
-pub(crate) struct TombstoneCompactionStats {
+pub(crate) struct TombstoneCompactionTrigger {
     /// Rows removed since the last major compaction. Some of their tombstones are still in memory.
     removed: AtomicU64,
     /// Whether tombstones have slowed a read since the last compaction.
     are_in_the_way: AtomicBool,
 }
 
-impl TombstoneCompactionStats {
+impl TombstoneCompactionTrigger {
     pub(crate) fn note_removed(&self, rows: u64) {
         self.removed.fetch_add(rows, Ordering::Relaxed);
     }

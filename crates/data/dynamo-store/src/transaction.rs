@@ -4,18 +4,20 @@
 //!
 //! Invariant: while a transaction is prepared its items do not change, so what was evaluated stays true.
 
-use crate::bytes::Bytes;
 use crate::error::{ItemWriteRejection, StoreError};
 use crate::global_table::VersionPaxosMetadata;
 use crate::key_layout::{self, TableRowKind};
 use crate::latch::Latch;
-use crate::log_effect::{ApplyOutcome, PartitionEffect, PrepareEffect, StoredPreparedTransaction};
+use crate::log_effect::{
+    ApplyOutcome, LoggedPartitionChange, PrepareTransactionEntry, StoredPreparedTransaction,
+};
 use crate::partition::Partition;
 use crate::partition_spec::{TxnId, position_of};
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding;
 use crate::write::{ItemWriteResponse, WriteOp};
 use crate::write_batch::StagedWriteBatch;
-use crate::write_evaluation::{ItemEvaluationResult, WriteEvalContext, WriteEvaluationBasis};
+use crate::write_evaluation::{ItemEvaluationResult, WriteBaseImage, WriteEvalContext};
 
 /// The result of evaluating a transaction's operations on one partition, in the prepare phase of two-phase commit.
 #[derive(Debug)]
@@ -58,7 +60,7 @@ impl Partition {
             state: &state,
             now_ms,
             own: Some(txn),
-            basis: WriteEvaluationBasis::Stored,
+            basis: WriteBaseImage::Stored,
         };
         let results: Vec<_> = ops.iter().map(|op| evaluation.run(op, latch)).collect();
         if results.iter().any(Result::is_err) {
@@ -71,11 +73,12 @@ impl Partition {
         };
         let mut answers = Vec::with_capacity(ops.len());
         for ItemEvaluationResult { key, write, answer } in results.into_iter().flatten() {
-            record.keys.push(Bytes(key.0));
+            record.keys.push(SerdeByteString(key.0));
             record.writes.extend(write);
             answers.push(answer);
         }
-        let effect = PartitionEffect::Prepare(PrepareEffect { txn, record }).encode();
+        let effect =
+            LoggedPartitionChange::Prepare(PrepareTransactionEntry { txn, record }).encode();
         Ok(PrepareOutcome { effect, answers })
     }
 
@@ -113,17 +116,17 @@ pub(crate) fn txn_of(row: &[u8]) -> Result<TxnId, StoreError> {
 }
 
 impl StagedWriteBatch<'_> {
-    fn lock_row(&self, key: &Bytes) -> Vec<u8> {
+    fn lock_row(&self, key: &SerdeByteString) -> Vec<u8> {
         key_layout::row(self.spec().table, TableRowKind::Locks, &key.0)
     }
 
     pub(crate) fn apply_prepare(
         &mut self,
-        prepare: PrepareEffect,
+        prepare: PrepareTransactionEntry,
     ) -> Result<ApplyOutcome, StoreError> {
-        let PrepareEffect { txn, record } = prepare;
+        let PrepareTransactionEntry { txn, record } = prepare;
         let range = self.spec().range;
-        let inside = |key: &Bytes| position_of(&key.0).is_some_and(|p| range.contains(p));
+        let inside = |key: &SerdeByteString| position_of(&key.0).is_some_and(|p| range.contains(p));
         if !record.keys.iter().all(inside) {
             return Ok(ApplyOutcome::WrongPartition);
         }

@@ -3,7 +3,7 @@
 use quorate_dynamo_lang::{Condition, Item, ParsedUpdate};
 use serde::{Deserialize, Serialize};
 
-use crate::bytes::Bytes;
+use crate::serde_byte_string::SerdeByteString;
 
 /// A client's write operation on one DynamoDB item.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -86,7 +86,7 @@ pub struct EvaluatedWrite {
     pub answer: ItemWriteResponse,
     /// The revision of the index definitions that the write was evaluated with, and the item after the write. None when nothing
     /// changes.
-    pub(crate) image: Option<(u32, Option<Bytes>)>,
+    pub(crate) image: Option<(u32, Option<SerdeByteString>)>,
 }
 
 /// A write's full result, from which the caller returns the requested parts.

@@ -7,15 +7,15 @@ use std::borrow::Cow;
 
 use quorate_dynamo_lang::{EncodedKey, Item, item_bytes, key_codec};
 
-use crate::bytes::Bytes;
 use crate::changes::EncodedItem;
 use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::{ItemWriteRejection, ReadError, StoreError};
 use crate::key_layout::{self, TableRowKind};
 use crate::latch::Latch;
-use crate::log_effect::{IndexRowChange, PartitionEffect, WriteEffect};
+use crate::log_effect::{IndexRowChange, ItemWriteLogEntry, LoggedPartitionChange};
 use crate::partition::{Partition, PartitionInner, VisiblePartitionState};
 use crate::partition_spec::{HashedItemKey, PartitionOwnerKind, PartitionSpec, TxnId};
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding::{self, StoredItem};
 use crate::write::{EvaluatedWrite, IndexCapacityUnits, ItemWriteResponse, WriteOp};
 
@@ -34,7 +34,7 @@ impl Partition {
         op: &WriteOp,
         latch: &Latch,
     ) -> Result<EvaluatedWrite, ItemWriteRejection> {
-        self.evaluate_on(WriteEvaluationBasis::Stored, now_ms, op, latch)
+        self.evaluate_on(WriteBaseImage::Stored, now_ms, op, latch)
     }
 
     /// As `evaluate`, against the item's image after the in-flight writes of `epoch` (see `expect`). Even a rejection is then
@@ -49,12 +49,12 @@ impl Partition {
         op: &WriteOp,
         latch: &Latch,
     ) -> Result<EvaluatedWrite, ItemWriteRejection> {
-        self.evaluate_on(WriteEvaluationBasis::Expected(epoch), now_ms, op, latch)
+        self.evaluate_on(WriteBaseImage::Expected(epoch), now_ms, op, latch)
     }
 
     pub(crate) fn run(
         &self,
-        basis: WriteEvaluationBasis<'_>,
+        basis: WriteBaseImage<'_>,
         now_ms: u64,
         op: &WriteOp,
         latch: &Latch,
@@ -72,7 +72,7 @@ impl Partition {
 
     fn evaluate_on(
         &self,
-        basis: WriteEvaluationBasis<'_>,
+        basis: WriteBaseImage<'_>,
         now_ms: u64,
         op: &WriteOp,
         latch: &Latch,
@@ -82,7 +82,7 @@ impl Partition {
         Ok(EvaluatedWrite {
             effect: one
                 .write
-                .map(|write| PartitionEffect::Write(write).encode()),
+                .map(|write| LoggedPartitionChange::Write(write).encode()),
             answer: one.answer,
             image,
         })
@@ -96,12 +96,12 @@ pub(crate) struct WriteEvalContext<'a> {
     pub(crate) now_ms: u64,
     /// The transaction being prepared, if any. Its own locks do not conflict with the write.
     pub(crate) own: Option<TxnId>,
-    pub(crate) basis: WriteEvaluationBasis<'a>,
+    pub(crate) basis: WriteBaseImage<'a>,
 }
 
 /// The item image against which a write is evaluated.
 #[derive(Clone, Copy)]
-pub(crate) enum WriteEvaluationBasis<'a> {
+pub(crate) enum WriteBaseImage<'a> {
     Stored,
     /// The item's image after the in-flight writes of this leader term.
     Expected(u64),
@@ -111,7 +111,7 @@ pub(crate) enum WriteEvaluationBasis<'a> {
 /// The result of evaluating one item's put, update, delete or condition check.
 pub(crate) struct ItemEvaluationResult {
     pub(crate) key: HashedItemKey,
-    pub(crate) write: Option<WriteEffect>,
+    pub(crate) write: Option<ItemWriteLogEntry>,
     pub(crate) answer: ItemWriteResponse,
 }
 
@@ -233,13 +233,13 @@ impl WriteEvalContext<'_> {
 
     fn old(&self, key: &HashedItemKey) -> Result<Option<StoredItem>, ItemWriteRejection> {
         let expected = match self.basis {
-            WriteEvaluationBasis::Stored => None,
-            WriteEvaluationBasis::Expected(epoch) => self
+            WriteBaseImage::Stored => None,
+            WriteBaseImage::Expected(epoch) => self
                 .inner
                 .images
                 .of(key)
                 .filter(|image| image.epoch == epoch),
-            WriteEvaluationBasis::Given(image) => {
+            WriteBaseImage::Given(image) => {
                 return Ok(image
                     .map(|image| value_encoding::decode_record(&image.0.0))
                     .transpose()?);
@@ -307,7 +307,7 @@ impl WriteEvalContext<'_> {
         old: Option<&StoredItem>,
         new: Option<&Item>,
         answer: &mut ItemWriteResponse,
-    ) -> WriteEffect {
+    ) -> ItemWriteLogEntry {
         let spec = self.spec();
         let old_item = old.map(|record| &record.item);
         // Keep the item's new version above the stored one, even if this node's clock is behind that of the last writer.
@@ -334,9 +334,11 @@ impl WriteEvalContext<'_> {
         }
         let old_bytes = answer.old_bytes;
         let new_bytes = answer.new_bytes;
-        WriteEffect {
-            image: new.map(|item| Bytes(value_encoding::encode_record(version, new_bytes, item))),
-            key: Bytes(key.0.clone()),
+        ItemWriteLogEntry {
+            image: new.map(|item| {
+                SerdeByteString(value_encoding::encode_record(version, new_bytes, item))
+            }),
+            key: SerdeByteString(key.0.clone()),
             version,
             revision: self.state.described.revision,
             old_bytes: old.map(|record| record.bytes),
@@ -431,7 +433,7 @@ impl IndexChangeBuilder<'_> {
         self.delta += signed(new_bytes) - signed(old_bytes);
         Some(IndexRowChange {
             index,
-            gone: old.filter(|_| moved).map(|(row, _)| Bytes(row)),
+            gone: old.filter(|_| moved).map(|(row, _)| SerdeByteString(row)),
             put: new.is_some(),
         })
     }

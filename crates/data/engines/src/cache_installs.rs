@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::error::EngineError;
-use crate::rootfs::{EngineRootfs, InstallLocation};
+use crate::rootfs::{EngineHostOrRootfs, EngineRootfs};
 use crate::version_output::output_of;
 
 /// Which server speaks Redis's protocol.
@@ -27,7 +27,7 @@ pub struct RedisInstall {
     /// The path of the Redis or Valkey server's executable.
     pub program: PathBuf,
     /// Where the executable is installed: on the host, or in an unpacked image (engine root).
-    pub(crate) place: InstallLocation,
+    pub(crate) place: EngineHostOrRootfs,
 }
 
 impl RedisInstall {
@@ -46,7 +46,7 @@ pub struct MemcachedInstall {
     /// The path of Memcached's executable.
     pub program: PathBuf,
     /// Where the executable is installed: on the host, or in an unpacked image (engine root).
-    pub(crate) place: InstallLocation,
+    pub(crate) place: EngineHostOrRootfs,
 }
 
 /// The folders of an engine root that are searched for cache servers. They cover Debian's packages and most images.
@@ -74,7 +74,7 @@ impl RedisInstall {
     pub fn open_in(root: &EngineRootfs) -> Result<Vec<RedisInstall>, EngineError> {
         let programs = programs_inside(root, &REDIS_PROGRAMS)?;
         Ok(RedisInstall::among(
-            &InstallLocation::within(root),
+            &EngineHostOrRootfs::within(root),
             programs,
         ))
     }
@@ -84,7 +84,7 @@ impl RedisInstall {
     /// # Errors
     /// As `open_in`.
     pub fn skipped_in(root: &EngineRootfs) -> Result<Vec<String>, EngineError> {
-        let place = InstallLocation::within(root);
+        let place = EngineHostOrRootfs::within(root);
         let programs = programs_inside(root, &REDIS_PROGRAMS)?.into_iter();
         Ok(programs
             .filter_map(|program| RedisInstall::open(&place, program).err())
@@ -111,7 +111,7 @@ impl RedisInstall {
     }
 
     /// Runs a Redis or Valkey executable to learn its flavour and version. The error says why it cannot be used.
-    fn open(place: &InstallLocation, program: PathBuf) -> Result<RedisInstall, String> {
+    fn open(place: &EngineHostOrRootfs, program: PathBuf) -> Result<RedisInstall, String> {
         let displayed = program.display();
         let text = said(place, &program).unwrap_or_default();
         let Some((flavour, version)) = parse_redis(&text) else {
@@ -133,7 +133,7 @@ impl RedisInstall {
         })
     }
 
-    fn among(place: &InstallLocation, programs: Vec<PathBuf>) -> Vec<RedisInstall> {
+    fn among(place: &EngineHostOrRootfs, programs: Vec<PathBuf>) -> Vec<RedisInstall> {
         let mut found: Vec<RedisInstall> = Vec::new();
         for program in programs {
             match RedisInstall::open(place, program) {
@@ -158,7 +158,7 @@ impl MemcachedInstall {
     pub fn open_in(root: &EngineRootfs) -> Result<Vec<MemcachedInstall>, EngineError> {
         let programs = programs_inside(root, &MEMCACHED_PROGRAMS)?;
         Ok(MemcachedInstall::among(
-            &InstallLocation::within(root),
+            &EngineHostOrRootfs::within(root),
             programs,
         ))
     }
@@ -169,7 +169,7 @@ impl MemcachedInstall {
         self.place.root()
     }
 
-    fn among(place: &InstallLocation, programs: Vec<PathBuf>) -> Vec<MemcachedInstall> {
+    fn among(place: &EngineHostOrRootfs, programs: Vec<PathBuf>) -> Vec<MemcachedInstall> {
         let mut found: Vec<MemcachedInstall> = Vec::new();
         for program in programs {
             let Some(version) = said(place, &program).as_deref().and_then(parse_memcached) else {
@@ -195,7 +195,7 @@ impl MemcachedInstall {
 /// [`EngineError::ServerMissing`] when there is none; it names Debian's package.
 pub fn find_redis(configured: &[PathBuf]) -> Result<Vec<RedisInstall>, EngineError> {
     let programs = programs_in(configured, &REDIS_PROGRAMS);
-    let found = RedisInstall::among(&InstallLocation::default(), programs);
+    let found = RedisInstall::among(&EngineHostOrRootfs::default(), programs);
     missing_unless(!found.is_empty(), "Redis or Valkey", "redis-server")?;
     Ok(found)
 }
@@ -206,7 +206,7 @@ pub fn find_redis(configured: &[PathBuf]) -> Result<Vec<RedisInstall>, EngineErr
 /// [`EngineError::ServerMissing`] when there is none; it names Debian's package.
 pub fn find_memcached(configured: &[PathBuf]) -> Result<Vec<MemcachedInstall>, EngineError> {
     let programs = programs_in(configured, &MEMCACHED_PROGRAMS);
-    let found = MemcachedInstall::among(&InstallLocation::default(), programs);
+    let found = MemcachedInstall::among(&EngineHostOrRootfs::default(), programs);
     missing_unless(!found.is_empty(), "Memcached", "memcached")?;
     Ok(found)
 }
@@ -254,7 +254,7 @@ fn programs_in(configured: &[PathBuf], names: &[&str]) -> Vec<PathBuf> {
     programs
 }
 
-fn said(place: &InstallLocation, program: &Path) -> Option<String> {
+fn said(place: &EngineHostOrRootfs, program: &Path) -> Option<String> {
     output_of(&mut place.command(program, &["--version"], &[])).ok()
 }
 

@@ -16,7 +16,7 @@ pub struct CutoverLogPosition(pub String);
 /// A table on the blue side of a blue/green deployment. Its name and columns are quoted for SQL.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the fields are as in the engines' catalogs")]
-pub struct CutoverTable {
+pub struct BlueSideTable {
     pub database: String,
     pub name: String,
     pub columns: Vec<String>,
@@ -118,20 +118,22 @@ pub trait CutoverOperations: Send + Sync {
     async fn exclude_clients(&self) -> Result<bool, EngineError>;
 
     /// Lists the users' tables, so that the two sides of a blue/green deployment can be compared.
-    async fn tables(&self) -> Result<Vec<CutoverTable>, EngineError>;
+    async fn tables(&self) -> Result<Vec<BlueSideTable>, EngineError>;
 
     /// Makes writes to a table wait until the result is dropped, for two seconds at most. None if the table is too busy.
-    async fn hold_writes(&self, table: &CutoverTable)
-    -> Result<Option<Box<dyn Send>>, EngineError>;
+    async fn hold_writes(
+        &self,
+        table: &BlueSideTable,
+    ) -> Result<Option<Box<dyn Send>>, EngineError>;
 
     /// Takes a snapshot from which a table's checksum is computed later. Equal rows have equal checksums in every engine version.
-    async fn snapshot(&self, table: &CutoverTable) -> Result<PendingTableChecksum, EngineError>;
+    async fn snapshot(&self, table: &BlueSideTable) -> Result<PendingTableChecksum, EngineError>;
 
     /// Refreshes a materialized view, or empties it, as its kind says.
-    async fn refresh(&self, view: &CutoverTable) -> Result<(), EngineError>;
+    async fn refresh(&self, view: &BlueSideTable) -> Result<(), EngineError>;
 
     /// The materialized views that may have been refreshed since the last call, in the order in which to refresh them.
-    async fn refreshed_views(&self) -> Result<Vec<CutoverTable>, EngineError>;
+    async fn refreshed_views(&self) -> Result<Vec<BlueSideTable>, EngineError>;
 
     /// The stored hash of a user's password, if replication does not carry its changes.
     async fn unreplicated_password(&self, user: &str) -> Result<Option<String>, EngineError>;

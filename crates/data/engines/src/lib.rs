@@ -10,6 +10,7 @@ mod cgroup;
 mod confine;
 mod cutover;
 pub mod data_tarball;
+mod database_server;
 pub mod disk_usage;
 pub mod durable_files;
 mod error;
@@ -18,7 +19,7 @@ mod folder;
 pub mod fscrypt;
 pub mod guard;
 mod lease_deadline;
-mod log_ranges;
+mod log_file_ranges;
 mod log_tail;
 pub mod logs;
 mod member;
@@ -27,17 +28,16 @@ pub mod missing_time_zones;
 mod object_inventory;
 mod os_account;
 mod paced_io;
-mod parameters;
+mod parameter_metadata;
 pub mod plugin_folder;
 mod process;
 pub mod redis;
-mod replay_wait;
+mod replay_wait_reason;
 mod resource_usage;
 mod rootfs;
 pub mod sentinel;
-mod sessions;
+mod session_sampling;
 pub mod smoke_test;
-mod sql_server;
 pub mod stray_processes;
 mod table_checksums;
 mod thread_states;
@@ -52,42 +52,42 @@ pub use cache_installs::{
 pub use cgroup::{CgroupLimits, CgroupUnavailableReason, enable_limits};
 pub use confine::{SandboxMechanisms, SandboxSettings, user_ids};
 pub use cutover::{
-    BlueGreenReplicationSettings, CutoverLogPosition, CutoverOperations, CutoverSequenceValue,
-    CutoverTable, CutoverTableKind, PendingTableChecksum,
+    BlueGreenReplicationSettings, BlueSideTable, CutoverLogPosition, CutoverOperations,
+    CutoverSequenceValue, CutoverTableKind, PendingTableChecksum,
+};
+pub use database_server::{
+    DiskIoCounters, ServerActivityStats, SqlServer, StopMode, TemporaryFileUsage,
+    TransactionLogUsage, UpgradeTool,
 };
 pub use error::EngineError;
 pub use folder::{EngineFolder, TlsFiles, TlsPemBundle, fnv1a, remove_leftovers};
 pub use lease_deadline::LeaseDeadline;
-pub use log_ranges::{
-    ArchivedLogPosition, BinlogPosition, NewLogFileRanges, TimelineWalPosition,
-    TransactionLogFileRange,
+pub use log_file_ranges::{
+    ArchivedLogPosition, BinlogPosition, TimelineWalPosition, TransactionLogByteRange,
+    UnarchivedLogRanges,
 };
 pub use log_tail::{EngineStartupLog, NO_SPACE};
 pub use member::{
-    DataFolderState, DataRepairRequest, FlushedPositionFile, LastRelayLogTransaction, MemberMarker,
-    MemberPaths, MemberRole,
+    DataFolderState, FlushedPositionFile, LastRelayLogTransaction, MemberMarker, MemberPaths,
+    MemberRole, ScrubOrRebuildRequest,
 };
 pub use object_inventory::ObjectInventory;
 pub use os_account::{DEFAULT_ACCOUNT, EngineOsAccount, make_open_dir};
 pub use paced_io::{truncate_gradually, write_behind};
-pub use parameters::{
+pub use parameter_metadata::{
     EngineParameterInfo, EngineParameterType, ParameterApplyResult, ParameterApplyTime,
 };
 pub use process::{EngineExitKind, EngineLaunchOptions, EngineProcess, blocking, millis};
-pub use replay_wait::ReplayWaitReason;
+pub use replay_wait_reason::ReplayWaitReason;
 pub use resource_usage::{EngineResourceUsage, HostCapacity};
 pub use rootfs::{
-    AddedEngineVersion, EngineMountSpec, EngineRootfs, EngineVersionStore, InstallLocation,
+    AddedEngineVersion, EngineHostOrRootfs, EngineMountSpec, EngineRootfs, EngineVersionStore,
     StagedRootfs,
 };
-pub use sessions::{SessionMonitor, SessionWaitEvent, UserSession};
-pub use sql_server::{
-    DiskIoCounters, ServerActivityStats, SqlServer, StopMode, TemporaryFileUsage,
-    TransactionLogUsage, UpgradeTool,
-};
+pub use session_sampling::{SessionAdminConnection, SessionWaitEvent, UserSession};
 pub use table_checksums::{
-    ChecksumComparison, ChecksumCursor, ChecksumQueryResult, TableChecksumPass,
+    ChecksumComparison, ChecksumQueryResult, TableChecksumCursor, TableChecksumPass,
 };
-pub use thread_states::{ThreadStates, answers_login};
+pub use thread_states::{OsThreadStates, answers_login};
 pub use version_output::output_of;
 pub use wal_position::{TimelineId, WalPosition};

@@ -19,7 +19,7 @@ const STEP_BYTES: u64 = 4 << 20;
 const FREED_BYTES: u64 = 64 << 20;
 
 /// The number of bytes of each large file that are already fsynced.
-type SyncedFileSizes = HashMap<PathBuf, u64>;
+type WriteBehindOffsets = HashMap<PathBuf, u64>;
 
 /// Runs `filling`, and fsyncs the files below `folder` as they grow. Database backup tools would sync only at their end.
 pub async fn write_behind<T>(
@@ -33,7 +33,7 @@ pub async fn write_behind<T>(
 }
 
 async fn keep_syncing(folder: &Path) -> io::Result<!> {
-    let mut synced = SyncedFileSizes::new();
+    let mut synced = WriteBehindOffsets::new();
     loop {
         let folder = folder.to_owned();
         synced = blocking(move || sync_grown(&folder, &mut synced).map(|()| synced)).await?;
@@ -42,7 +42,7 @@ async fn keep_syncing(folder: &Path) -> io::Result<!> {
 }
 
 /// Fsyncs the files that have grown enough since their last fsync. A missing or renamed file is left for the next call.
-fn sync_grown(folder: &Path, synced: &mut SyncedFileSizes) -> io::Result<()> {
+fn sync_grown(folder: &Path, synced: &mut WriteBehindOffsets) -> io::Result<()> {
     let mut walk = || {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
@@ -123,7 +123,7 @@ mod tests {
     fn a_file_is_synced_each_time_that_it_has_grown_by_a_step() {
         let top = tempfile::tempdir().unwrap();
         let folder = top.path().join("data");
-        let mut synced = SyncedFileSizes::new();
+        let mut synced = WriteBehindOffsets::new();
         sync_grown(&folder, &mut synced).unwrap();
         fs::create_dir_all(folder.join("shop")).unwrap();
         let path = folder.join("shop/orders.ibd");

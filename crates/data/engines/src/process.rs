@@ -24,7 +24,7 @@ use crate::os_account::EngineOsAccount;
 use crate::resource_usage::EngineResourceUsage;
 use crate::rootfs::EngineMountSpec;
 use crate::stray_processes;
-use crate::thread_states::ThreadStates;
+use crate::thread_states::OsThreadStates;
 
 /// How an engine ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -315,16 +315,16 @@ impl EngineProcess {
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.pid
-            .is_some_and(|pid| ThreadStates::of_main(pid).is_main_stopped)
+            .is_some_and(|pid| OsThreadStates::of_main(pid).is_main_stopped)
     }
 
     /// Reads the states of all the engine's threads.
     ///
     /// # Errors
     /// [`EngineError::NotRunning`], [`EngineError::Io`].
-    pub async fn vitals(&self) -> Result<ThreadStates, EngineError> {
+    pub async fn vitals(&self) -> Result<OsThreadStates, EngineError> {
         let pid = self.pid.ok_or_else(|| self.not_running())?;
-        blocking(move || Ok(ThreadStates::of_all(pid)))
+        blocking(move || Ok(OsThreadStates::of_all(pid)))
             .await
             .map_err(EngineError::io("look at the engine's processes"))
     }

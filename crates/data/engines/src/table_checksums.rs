@@ -19,7 +19,7 @@ pub struct TableChecksumPass {
     /// Whether this checksum pass began with the database's first table, instead of where an earlier pass stopped.
     pub is_from_start: bool,
     /// Where the next checksum pass resumes; none once the last table was read.
-    pub next: Option<ChecksumCursor>,
+    pub next: Option<TableChecksumCursor>,
 }
 
 /// One checksum query and its result. It covers a range of a table's rows, or the table's storage engine.
@@ -40,7 +40,7 @@ pub struct ChecksumQueryResult {
 
 /// The cursor at which the next checksum pass resumes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ChecksumCursor {
+pub struct TableChecksumCursor {
     /// The database's name.
     pub database: String,
     /// The table's name.

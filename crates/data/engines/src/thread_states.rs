@@ -11,7 +11,7 @@ use crate::guard::process_tree::descendants;
 
 /// The scheduler's states of an engine's threads, at one moment.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ThreadStates {
+pub struct OsThreadStates {
     /// Whether the engine's first process is stopped by a signal.
     pub is_main_stopped: bool,
     /// Whether any of its processes is stopped by a signal.
@@ -20,11 +20,11 @@ pub struct ThreadStates {
     pub is_working: bool,
 }
 
-impl ThreadStates {
+impl OsThreadStates {
     /// Looks at the first process alone, which is cheap.
-    pub(crate) fn of_main(pid: u32) -> ThreadStates {
+    pub(crate) fn of_main(pid: u32) -> OsThreadStates {
         let is_main_stopped = state_in(Path::new(&format!("/proc/{pid}/stat"))) == Some('T');
-        ThreadStates {
+        OsThreadStates {
             is_main_stopped,
             is_any_stopped: is_main_stopped,
             is_working: false,
@@ -32,9 +32,9 @@ impl ThreadStates {
     }
 
     /// Looks at all threads of a process and of its descendants. Blocks.
-    pub(crate) fn of_all(pid: u32) -> ThreadStates {
+    pub(crate) fn of_all(pid: u32) -> OsThreadStates {
         let main = Pid::from_raw(pid.cast_signed());
-        let mut vitals = ThreadStates::of_main(pid);
+        let mut vitals = OsThreadStates::of_main(pid);
         for process in descendants(main).into_iter().chain([main]) {
             // Processes and threads end while they are listed.
             let threads = fs::read_dir(format!("/proc/{process}/task"));

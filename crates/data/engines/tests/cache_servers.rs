@@ -61,7 +61,7 @@ fn server(bed: &ServerFixture, name: &str) -> TestRedisServer {
             hides_config: true,
             inner_password: INNER.to_owned(),
             parameters: vec![("maxmemory".to_owned(), "64mb".to_owned())],
-            extras: quorate_engines::redis::RedisOptionalFeatures::default(),
+            extras: quorate_engines::redis::RedisFeatureConfig::default(),
         },
     }
 }

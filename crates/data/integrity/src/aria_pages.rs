@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::page_scrubber::{BadPage, PageDamageKind, is_zero};
+use crate::page_scrubber::{FirstBadPage, PageDamageKind, is_zero};
 
 const PAGE_BYTES: usize = 8_192;
 const TABLES: [&str; 9] = [
@@ -24,7 +24,7 @@ const NO_CHECKSUM: u32 = 0xFFFF_FFFE;
 
 /// The first bad page of each such table. MySQL has none of these files. Blocks.
 #[must_use]
-pub fn bad_system_tables(data: &Path) -> Vec<BadPage> {
+pub fn bad_system_tables(data: &Path) -> Vec<FirstBadPage> {
     let check = |table| {
         let file = Path::new("mysql").join(format!("{table}.MAD"));
         // The server does not start without a file that it needs.
@@ -32,7 +32,7 @@ pub fn bad_system_tables(data: &Path) -> Vec<BadPage> {
         // A running server may have been writing the page.
         let page = first_bad().filter(|page| first_bad() == Some(*page))?;
         let fault = PageDamageKind::Checksum;
-        Some(BadPage { file, page, fault })
+        Some(FirstBadPage { file, page, fault })
     };
     TABLES.into_iter().filter_map(check).collect()
 }

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use crate::checkpoint_extent::PREPARED_FOLDER;
-use crate::lost_pages::is_status_file;
+use crate::checkpoint_loss_check::PREPARED_FOLDER;
+use crate::lost_page_comparison::is_status_file;
 
 // The resource managers of `rmgrlist.h`.
 const TRANSACTION: u8 = 1;

@@ -6,8 +6,8 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use crate::log_scan::{big_endian, ends_with_checksum};
 use crate::page_scrubber::{PageFormat, PageValidator, files_below, is_zero};
+use crate::recoverable_log_end::{big_endian, ends_with_checksum};
 
 pub(crate) const PAGE_BYTES: usize = 16_384;
 /// Where each page has its own number. The checksum does not depend on the page's place.

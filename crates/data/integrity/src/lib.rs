@@ -6,32 +6,32 @@
 mod aof_checksums;
 mod aria_pages;
 mod binlog;
-mod checkpoint_extent;
-mod doublewrite;
+mod checkpoint_loss_check;
+mod doublewrite_witness;
 mod dropped_files;
-mod innodb_page_lsns;
 mod innodb_pages;
-mod log_scan;
-mod lost_pages;
+mod innodb_stale_files;
+mod lost_page_comparison;
 mod page_scrubber;
 mod postgres_pages;
 mod rdb_file;
+mod recoverable_log_end;
 mod redo;
-mod wal;
+mod wal_reader;
 
 pub use aof_checksums::AofDurableExtent;
 pub use aria_pages::bad_system_tables;
 pub use binlog::{first_bad_event, first_bad_event_in};
-pub use checkpoint_extent::{CheckpointDataExtent, ExtentCheckDepth};
+pub use checkpoint_loss_check::{CheckpointDataExtent, ExtentCheckDepth};
 pub use dropped_files::DroppedFileWalSearch;
-pub use innodb_page_lsns::InnodbTableLsns;
 pub use innodb_pages::InnodbPageFormat;
-pub use log_scan::RecoverableLogEnd;
-pub use lost_pages::{FilePageVersions, PostgresCheckpoint, logged_files};
+pub use innodb_stale_files::DataFolderTablespaceVersions;
+pub use lost_page_comparison::{FilePageVersions, PostgresCheckpoint, logged_files};
 pub use page_scrubber::{
-    BAD_PAGES_MAX, BadPage, PageDamageKind, PageFormat, PageScrubPass, ScrubReport,
+    BAD_PAGES_MAX, FirstBadPage, PageDamageKind, PageFormat, PageScrubPass, ScrubReport,
 };
 pub use postgres_pages::PostgresPageFormat;
 pub use rdb_file::{damage_in_save, has_checksum, saved_at};
+pub use recoverable_log_end::RecoverableLogEnd;
 pub use redo::scan_redo;
-pub use wal::{TimelineWalReader, reported_end};
+pub use wal_reader::{TimelineWalReader, reported_end};

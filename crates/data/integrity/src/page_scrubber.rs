@@ -62,7 +62,7 @@ pub enum PageDamageKind {
 
 /// The first bad page of a file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BadPage {
+pub struct FirstBadPage {
     /// The file, relative to its data folder.
     pub file: PathBuf,
     /// The page's number in the file.
@@ -71,7 +71,7 @@ pub struct BadPage {
     pub fault: PageDamageKind,
 }
 
-impl std::fmt::Display for BadPage {
+impl std::fmt::Display for FirstBadPage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (page, file) = (self.page, self.file.display());
         match self.fault {
@@ -92,7 +92,7 @@ pub struct ScrubReport {
     /// Why the copy was not searched for lost pages, if that has failed.
     pub omission: Option<String>,
     /// The damaged files.
-    pub bad: Vec<BadPage>,
+    pub bad: Vec<FirstBadPage>,
 }
 
 /// One pass over the pages of a data folder.
@@ -130,7 +130,7 @@ impl PageScrubPass<'_> {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
                 file => self.scrub_file(name, &file?, buffer, began, &mut report)?,
             };
-            report.bad.extend(bad.map(|(page, fault)| BadPage {
+            report.bad.extend(bad.map(|(page, fault)| FirstBadPage {
                 file: name.clone(),
                 page,
                 fault,

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use crate::checkpoint_extent::absent_as_none;
+use crate::checkpoint_loss_check::absent_as_none;
 use crate::page_scrubber::{PageFormat, PageValidator, files_below, is_zero};
 
 pub(crate) const PAGE_BYTES: usize = 8_192;

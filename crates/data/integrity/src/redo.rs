@@ -8,8 +8,8 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use crate::RecoverableLogEnd;
-use crate::checkpoint_extent::absent_as_none;
-use crate::log_scan::{big_endian, ends_with_checksum};
+use crate::checkpoint_loss_check::absent_as_none;
+use crate::recoverable_log_end::{big_endian, ends_with_checksum};
 
 /// How far beyond a bad record intact ones are looked for.
 const HOLE_BYTES_MAX: u64 = 256 << 10;

@@ -1,6 +1,6 @@
 /*
  * Times a server's synchronous reads, writes and syncs. The server itself does so only with the Performance Schema.
- * The totals go into the file that QUORATE_IO_TOTALS names, at most once a second (`activity.rs` reads them).
+ * The totals go into the file that QUORATE_IO_TOTALS names, at most once a second (`server_statistics.rs` reads them).
  */
 #include <dlfcn.h>
 #include <errno.h>

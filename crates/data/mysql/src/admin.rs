@@ -11,7 +11,7 @@ use quorate_engines::{EngineError, millis};
 use tokio::sync::Mutex;
 
 use crate::ADMIN_USER;
-use crate::error::mysql_error;
+use crate::error_conversion::mysql_error;
 use crate::flavour::Flavour;
 
 /// Timeout for the administrator's statements and logins.

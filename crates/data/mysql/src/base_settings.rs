@@ -14,10 +14,10 @@ pub(crate) const LOADED: &str = "plugin_load_add";
 /// snapshots.
 const OF_MYSQL_LOADED: &str = "semisync_source.so;semisync_replica.so;mysql_clone.so;";
 
-type BuiltInSettingList = &'static [(&'static str, &'static str)];
+type QuorateServerSettings = &'static [(&'static str, &'static str)];
 
 /// Settings that parameters cannot override.
-const OWNED: BuiltInSettingList = &[
+const OWNED: QuorateServerSettings = &[
     // Small binlog files keep crash recovery fast, since it scans the last file for transactions to commit or roll back.
     ("max_binlog_size", "64M"),
     ("innodb_page_size", PAGE_BYTES),
@@ -33,7 +33,7 @@ const OWNED: BuiltInSettingList = &[
     ("innodb_temp_data_file_path", "../tmp/ibtmp1:12M:autoextend"),
 ];
 
-const OF_MARIADB: BuiltInSettingList = &[
+const OF_MARIADB: QuorateServerSettings = &[
     ("binlog_format", "ROW"),
     ("gtid_domain_id", "0"),
     ("gtid_strict_mode", "ON"),
@@ -64,7 +64,7 @@ const OF_MARIADB: BuiltInSettingList = &[
     ("loose_slave_connections_needed_for_purge", "0"),
 ];
 
-const OF_MYSQL: BuiltInSettingList = &[
+const OF_MYSQL: QuorateServerSettings = &[
     ("gtid_mode", "ON"),
     ("enforce_gtid_consistency", "ON"),
     ("skip_replica_start", "ON"),
@@ -85,7 +85,7 @@ const OF_MYSQL: BuiltInSettingList = &[
 ];
 
 /// Defaults that parameters can override.
-const DEFAULTS: BuiltInSettingList = &[
+const DEFAULTS: QuorateServerSettings = &[
     ("character_set_server", CHARACTER_SET),
     // Enable the event scheduler, as MySQL does by default.
     (EVENT_SCHEDULER, "ON"),
@@ -95,7 +95,7 @@ const DEFAULTS: BuiltInSettingList = &[
     ("log_bin_trust_function_creators", "ON"),
 ];
 
-const DEFAULTS_OF_MYSQL: BuiltInSettingList = &[
+const DEFAULTS_OF_MYSQL: QuorateServerSettings = &[
     // Allow `LOAD DATA LOCAL`, as MariaDB does by default.
     ("local_infile", "ON"),
     // Keep foreign keys in InnoDB, as before 9.6. Otherwise 9.7 does not cascade the deletion in a REPLACE while its followers

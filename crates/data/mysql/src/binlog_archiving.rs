@@ -9,13 +9,12 @@ use std::path::Path;
 
 use mysql_async::Row;
 use quorate_engines::{
-    BinlogPosition, EngineError, NewLogFileRanges, TransactionLogFileRange, blocking,
+    BinlogPosition, EngineError, TransactionLogByteRange, UnarchivedLogRanges, blocking,
 };
 use quorate_integrity::first_bad_event_in;
 
 use crate::admin::literal;
 use crate::binlog::{BinlogReader, log_files};
-use crate::binlog_gap::LOG_HOLE;
 use crate::binlog_retention::is_held_back;
 use crate::flavour::Flavour;
 use crate::gtid_domains::{of_primaries, sequence};
@@ -24,7 +23,8 @@ use crate::nondeterministic_statements::{UNREPEATABLE, is_unrepeatable};
 use crate::replication::{text, transactions};
 use crate::running_server::RunningMysql;
 use crate::server::uuid;
-use crate::unparsable_programs::{StoredProgram, UNPARSABLE, has_unparsable};
+use crate::standby_binlog_loss::LOG_HOLE;
+use crate::unparsable_binlog_programs::{StoredProgramDefinition, UNPARSABLE, has_unparsable};
 
 const DOING: &str = "look for the log";
 /// The first MySQL version that needs `SHOW BINARY LOG STATUS` instead of `SHOW MASTER STATUS`.
@@ -69,7 +69,7 @@ impl RunningMysql {
         after: &BinlogPosition,
         end: &BinlogPosition,
         bytes_max: u64,
-    ) -> Result<NewLogFileRanges<BinlogPosition>, EngineError> {
+    ) -> Result<UnarchivedLogRanges<BinlogPosition>, EngineError> {
         let files = self.log_files()?;
         let mut at = after.clone();
         let goes_on = after.copy == end.copy;
@@ -105,7 +105,7 @@ impl RunningMysql {
             };
             let begin = if *file == at.file { at.position } else { 0 };
             if length > begin {
-                parts.push(TransactionLogFileRange {
+                parts.push(TransactionLogByteRange {
                     name: format!("{}/{file}", end.copy),
                     path,
                     at: begin,
@@ -129,7 +129,7 @@ impl RunningMysql {
             return Err(gap(&damage));
         }
         self.check_statements(&parts, after.transaction).await?;
-        Ok(NewLogFileRanges {
+        Ok(UnarchivedLogRanges {
             parts,
             end: at,
             left_at,
@@ -156,7 +156,7 @@ impl RunningMysql {
     /// `archived` transactions.
     async fn check_statements(
         &self,
-        parts: &[TransactionLogFileRange],
+        parts: &[TransactionLogByteRange],
         archived: u64,
     ) -> Result<(), EngineError> {
         let flavour = self.flavour();
@@ -171,7 +171,7 @@ impl RunningMysql {
                 log.go_to(from)?;
                 log.each_statement(end, archived, |statement| {
                     has_unrepeatable |= is_unrepeatable(flavour, statement.text);
-                    programs.extend(StoredProgram::of(statement));
+                    programs.extend(StoredProgramDefinition::of(statement));
                 })?;
                 Ok((has_unrepeatable, programs))
             });
@@ -244,7 +244,7 @@ fn number(flavour: Flavour, at: &str) -> u64 {
 
 /// Names the first event that lacks its checksum. A crash may have torn the end of any file but the open one.
 async fn first_damage(
-    parts: Vec<TransactionLogFileRange>,
+    parts: Vec<TransactionLogByteRange>,
     open: &str,
 ) -> Result<Option<String>, EngineError> {
     for part in parts {

@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use quorate_integrity::{BadPage, PageDamageKind};
+use quorate_integrity::{FirstBadPage, PageDamageKind};
 
 const BINLOG: &str = "binlog";
 const RELAY_LOG: &str = "relay";
@@ -13,7 +13,7 @@ const RELAY_LOG: &str = "relay";
 /// The damaged indexes of a data folder. That of the relay log is read only if the server `is_stopped`, as it is rewritten all the
 /// time. An index that is missing or unreadable is left to the engine, which then makes one or does not start. Blocks.
 #[must_use]
-pub fn bad_log_indexes(data: &Path, is_stopped: bool) -> Vec<BadPage> {
+pub fn bad_log_indexes(data: &Path, is_stopped: bool) -> Vec<FirstBadPage> {
     let logs = [Some(BINLOG), is_stopped.then_some(RELAY_LOG)];
     let bad = logs.into_iter().flatten().filter_map(|log| {
         let file = format!("{log}.index");
@@ -23,7 +23,7 @@ pub fn bad_log_indexes(data: &Path, is_stopped: bool) -> Vec<BadPage> {
             // A running server may have changed the log meanwhile.
             Ok::<_, io::Error>(is_bad && index == fs::read(data.join(&file))?)
         };
-        is_bad().is_ok_and(|is_bad| is_bad).then(|| BadPage {
+        is_bad().is_ok_and(|is_bad| is_bad).then(|| FirstBadPage {
             file: file.into(),
             page: 0,
             fault: PageDamageKind::Lost,

@@ -9,7 +9,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use quorate_engines::plugin_folder::{is_first_failure, make_folder, write_file};
-use quorate_engines::{InstallLocation, durable_files};
+use quorate_engines::{EngineHostOrRootfs, durable_files};
 
 use crate::install::MysqlVersion;
 use crate::server::MysqlEnvironment;
@@ -58,7 +58,7 @@ pub(crate) fn provide(host: &MysqlEnvironment) -> Option<PathBuf> {
 }
 
 /// Builds a collations folder: symlinks to the installation's files, and a copy of its index with our collation added.
-fn make(place: &InstallLocation, own: &Path, modules: &Path, folder: &Path) -> io::Result<()> {
+fn make(place: &EngineHostOrRootfs, own: &Path, modules: &Path, folder: &Path) -> io::Result<()> {
     let index = String::from_utf8(place.read(&own.join(INDEX))?).map_err(io::Error::other)?;
     let (before, after) = index
         .rsplit_once(END)
@@ -96,7 +96,7 @@ mod tests {
         fs::write(own.join("latin2.xml"), "latin2").unwrap();
         fs::write(own.join(INDEX), "<charsets>\n</charsets>\n").unwrap();
         let folder = modules.join("charsets");
-        make(&InstallLocation::default(), &own, &modules, &folder).unwrap();
+        make(&EngineHostOrRootfs::default(), &own, &modules, &folder).unwrap();
         let index = fs::read_to_string(folder.join(INDEX)).unwrap();
         assert!(index.contains("utf8mb4_0900_ai_ci") && index.ends_with("</charsets>\n"));
         assert_eq!(

@@ -19,7 +19,7 @@ use crate::base_settings::{self, CHARACTER_SET, LOADED};
 use crate::flavour::Flavour;
 use crate::parameter_translation::{READ_ONLY, is_on, option_name};
 use crate::paths::MysqlPaths;
-use crate::server_extensions::ServerExtensions;
+use crate::server_extensions::AddedServerExtensions;
 
 /// The variable that enables scheduled events. It is always off on a replica.
 pub(crate) const EVENT_SCHEDULER: &str = "event_scheduler";
@@ -128,7 +128,7 @@ impl MysqlConfig {
         &self,
         flavour: Flavour,
         paths: &MysqlPaths,
-        additions: &ServerExtensions,
+        additions: &AddedServerExtensions,
     ) -> Result<String, EngineError> {
         let owned: BTreeMap<String, String> =
             self.owned(flavour, paths, additions).into_iter().collect();
@@ -199,7 +199,7 @@ impl MysqlConfig {
         &self,
         flavour: Flavour,
         paths: &MysqlPaths,
-        additions: &ServerExtensions,
+        additions: &AddedServerExtensions,
     ) -> Vec<(String, String)> {
         let path = |path: &Path| path.to_string_lossy().into_owned();
         let tls = paths.server_tls();
@@ -291,7 +291,7 @@ impl MysqlConfig {
     fn of_plugins(
         &self,
         flavour: Flavour,
-        additions: &ServerExtensions,
+        additions: &AddedServerExtensions,
         follows: bool,
     ) -> Vec<(&'static str, String)> {
         let mut owned = Vec::new();

@@ -35,14 +35,22 @@ fn what_durability_stands_on_is_not_a_users() {
     let requested = [("sync_binlog", "0"), ("max_connections", "50")];
     for (in_order, innodb_log) in [(false, "1"), (true, "2")] {
         let text = config(writer(in_order), &requested)
-            .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
+            .render(
+                Flavour::Mariadb,
+                &paths(),
+                &AddedServerExtensions::default(),
+            )
             .unwrap();
         let log = format!("innodb_flush_log_at_trx_commit = \"{innodb_log}\"\n");
         assert!(text.contains(&log), "{text}");
         assert!(text.contains("sync_binlog = \"1\"\n"), "{text}");
     }
     let text = config(writer(false), &requested)
-        .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
+        .render(
+            Flavour::Mariadb,
+            &paths(),
+            &AddedServerExtensions::default(),
+        )
         .unwrap();
     assert!(text.contains("max_connections = \"50\"\n"), "{text}");
     assert!(text.contains("innodb_doublewrite = \"ON\"\n"), "{text}");
@@ -52,7 +60,11 @@ fn what_durability_stands_on_is_not_a_users() {
 #[test]
 fn a_reader_takes_no_writes_and_syncs_nothing() {
     let text = config(MysqlRole::Reader, &[])
-        .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
+        .render(
+            Flavour::Mariadb,
+            &paths(),
+            &AddedServerExtensions::default(),
+        )
         .unwrap();
     assert!(text.contains("read_only = \"ON\"\n"), "{text}");
     assert!(
@@ -70,7 +82,11 @@ fn a_replica_takes_no_writes_and_logs_what_it_applies_as_safely_as_a_writer() {
         pair: SemiSyncRole::Apart,
     };
     let text = config(role, &[])
-        .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
+        .render(
+            Flavour::Mariadb,
+            &paths(),
+            &AddedServerExtensions::default(),
+        )
         .unwrap();
     for line in [
         "read_only = \"ON\"",
@@ -85,7 +101,7 @@ fn a_replica_takes_no_writes_and_logs_what_it_applies_as_safely_as_a_writer() {
 #[test]
 fn temporary_tables_lie_outside_of_the_data_folder() {
     let text = config(MysqlRole::Reader, &[])
-        .render(Flavour::Mysql, &paths(), &ServerExtensions::default())
+        .render(Flavour::Mysql, &paths(), &AddedServerExtensions::default())
         .unwrap();
     for line in [
         "innodb_temp_data_file_path = \"../tmp/ibtmp1:12M:autoextend\"",
@@ -98,7 +114,11 @@ fn temporary_tables_lie_outside_of_the_data_folder() {
 #[test]
 fn binary_logs_go_without_a_follower_where_the_server_would_keep_them() {
     let text = config(MysqlRole::Reader, &[])
-        .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
+        .render(
+            Flavour::Mariadb,
+            &paths(),
+            &AddedServerExtensions::default(),
+        )
         .unwrap();
     let line = "loose_slave_connections_needed_for_purge = \"0\"\n";
     assert!(text.contains(line), "{text}");
@@ -111,7 +131,11 @@ fn a_value_cannot_leave_its_line() {
         let requested = [("sql_mode", value)];
         assert!(
             config(role, &requested)
-                .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
+                .render(
+                    Flavour::Mariadb,
+                    &paths(),
+                    &AddedServerExtensions::default()
+                )
                 .is_err(),
             "{value:?}"
         );
@@ -131,7 +155,11 @@ fn a_collation_of_another_character_set_is_left_out() {
             ("collation_server", collation),
         ];
         let text = config(MysqlRole::Reader, &requested)
-            .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
+            .render(
+                Flavour::Mariadb,
+                &paths(),
+                &AddedServerExtensions::default(),
+            )
             .unwrap();
         assert_eq!(text.contains("collation_server"), fits, "{set} {collation}");
     }

@@ -42,21 +42,21 @@ pub enum CopyPauseMode {
 
 /// Why clients had to wait while a large database was copied. Shown as a sentence for users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CopyBlockingReason {
+pub enum CopyClientStallReason {
     /// The server's process was paused during the copy of its data, for this reason.
     Paused(&'static str),
     /// Clients had to wait because MySQL's non-InnoDB tables were locked during the copy.
     ForOtherEngines,
 }
 
-impl fmt::Display for CopyBlockingReason {
+impl fmt::Display for CopyClientStallReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            CopyBlockingReason::Paused(why) => write!(
+            CopyClientStallReason::Paused(why) => write!(
                 f,
                 "The DB instance was paused while its data was copied: {why}"
             ),
-            CopyBlockingReason::ForOtherEngines => {
+            CopyClientStallReason::ForOtherEngines => {
                 f.write_str("Writes to tables outside InnoDB had to wait while the data was copied")
             }
         }
@@ -72,7 +72,7 @@ impl RunningMysql {
         &self,
         to: DataCopyTargetServer,
         pausing: CopyPauseMode,
-    ) -> Result<Option<CopyBlockingReason>, EngineError> {
+    ) -> Result<Option<CopyClientStallReason>, EngineError> {
         let data = to.server.paths().data();
         let keeps_log = to.keeps_log;
         let wait = self.copy_with_log(to, pausing).await?;
@@ -87,7 +87,7 @@ impl RunningMysql {
         &self,
         to: DataCopyTargetServer,
         pausing: CopyPauseMode,
-    ) -> Result<Option<CopyBlockingReason>, EngineError> {
+    ) -> Result<Option<CopyClientStallReason>, EngineError> {
         let why = match pausing {
             _ if self.is_small()? => None,
             CopyPauseMode::Always => Some("copying it while it works has failed"),
@@ -98,7 +98,7 @@ impl RunningMysql {
             },
         };
         self.copy_paused(&to.server.paths().data()).await?;
-        Ok(why.map(CopyBlockingReason::Paused))
+        Ok(why.map(CopyClientStallReason::Paused))
     }
 
     /// Whether [`RunningMysql::stream_copy`] is the way to copy the server, if mariadb-backup is installed. MySQL's clone plugin

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_engines::{
-    BlueGreenReplicationSettings, CutoverLogPosition, CutoverOperations, CutoverSequenceValue,
-    CutoverTable, CutoverTableKind, EngineError, PendingTableChecksum,
+    BlueGreenReplicationSettings, BlueSideTable, CutoverLogPosition, CutoverOperations,
+    CutoverSequenceValue, CutoverTableKind, EngineError, PendingTableChecksum,
 };
 
 use crate::admin::{identifier, literal};
@@ -171,7 +171,7 @@ impl CutoverOperations for RunningMysql {
         ))
     }
 
-    async fn tables(&self) -> Result<Vec<CutoverTable>, EngineError> {
+    async fn tables(&self) -> Result<Vec<BlueSideTable>, EngineError> {
         let session = self.session();
         let mut tables = Vec::new();
         let listed = format!(
@@ -191,7 +191,7 @@ impl CutoverOperations for RunningMysql {
                 .iter()
                 .map(|row| identifier(&column(row, 0)))
                 .collect();
-            tables.push(CutoverTable {
+            tables.push(BlueSideTable {
                 database,
                 name,
                 columns,
@@ -208,7 +208,7 @@ impl CutoverOperations for RunningMysql {
 
     async fn hold_writes(
         &self,
-        _table: &CutoverTable,
+        _table: &BlueSideTable,
     ) -> Result<Option<Box<dyn Send>>, EngineError> {
         // Block writes server-wide: locking a single table could make an application's transaction a deadlock victim.
         let lock = match self.flavour() {
@@ -231,7 +231,7 @@ impl CutoverOperations for RunningMysql {
         Ok(Some(Box::new(session)))
     }
 
-    async fn snapshot(&self, table: &CutoverTable) -> Result<PendingTableChecksum, EngineError> {
+    async fn snapshot(&self, table: &BlueSideTable) -> Result<PendingTableChecksum, EngineError> {
         let session = self.session();
         let name = format!("{}.{}", identifier(&table.database), table.name);
         let begin = match table.kind {
@@ -259,14 +259,14 @@ impl CutoverOperations for RunningMysql {
         }))
     }
 
-    async fn refresh(&self, view: &CutoverTable) -> Result<(), EngineError> {
+    async fn refresh(&self, view: &BlueSideTable) -> Result<(), EngineError> {
         Err(EngineError::Unexpected {
             doing: DOING.to_owned(),
             answer: format!("{} is not a materialized view", view.name),
         })
     }
 
-    async fn refreshed_views(&self) -> Result<Vec<CutoverTable>, EngineError> {
+    async fn refreshed_views(&self) -> Result<Vec<BlueSideTable>, EngineError> {
         Ok(Vec::new())
     }
 

@@ -7,7 +7,7 @@ use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::{EngineError, EngineRootfs, InstallLocation, output_of};
+use quorate_engines::{EngineError, EngineHostOrRootfs, EngineRootfs, output_of};
 
 use crate::flavour::Flavour;
 
@@ -47,7 +47,7 @@ pub struct MysqlInstall {
     /// The installation's base folder (`--basedir`), if it was relocated from the prefix that it was built for.
     base: Option<PathBuf>,
     /// Where the installation is: on the host, or in an unpacked container image.
-    pub(crate) place: InstallLocation,
+    pub(crate) place: EngineHostOrRootfs,
 }
 
 impl MysqlInstall {
@@ -56,7 +56,7 @@ impl MysqlInstall {
     /// # Errors
     /// [`EngineError::Root`] when the root has an installation that cannot be run on this host.
     pub fn open_in(root: &EngineRootfs) -> Result<Vec<MysqlInstall>, EngineError> {
-        let place = InstallLocation::within(root);
+        let place = EngineHostOrRootfs::within(root);
         // Look for MariaDB first: its packages also install a `mysqld` symlink, and a root never has both engines.
         let flavour = match within(&place, &SERVER_PLACES, Flavour::Mariadb.server()) {
             Some(_) => Flavour::Mariadb,
@@ -94,7 +94,7 @@ impl MysqlInstall {
     /// Why [`MysqlInstall::open_in`] skipped a server in this unpacked container image, if it did.
     #[must_use]
     pub fn skipped_in(root: &EngineRootfs) -> Option<String> {
-        let place = InstallLocation::within(root);
+        let place = EngineHostOrRootfs::within(root);
         let server = within(&place, &SERVER_PLACES, Flavour::Mariadb.server())?;
         let installer = within(&place, &TOOL_PLACES, INSTALLER);
         installer
@@ -158,7 +158,7 @@ fn missing(flavour: Flavour) -> EngineError {
     }
 }
 
-fn within(place: &InstallLocation, folders: &[&str], name: &str) -> Option<PathBuf> {
+fn within(place: &EngineHostOrRootfs, folders: &[&str], name: &str) -> Option<PathBuf> {
     let mut programs = folders.iter().map(|folder| Path::new(folder).join(name));
     programs.find(|program| place.is_file(program))
 }
@@ -182,7 +182,7 @@ pub fn find_mysql(
     configured: &[PathBuf],
 ) -> Result<Vec<MysqlInstall>, EngineError> {
     let mut found: BTreeMap<MysqlVersion, MysqlInstall> = BTreeMap::new();
-    let host = InstallLocation::default();
+    let host = EngineHostOrRootfs::default();
     for place in places(configured, &SERVER_PLACES) {
         let server = place.join(flavour.server());
         let text = said(&host, &server);
@@ -255,7 +255,7 @@ fn places(configured: &[PathBuf], usual: &[&str]) -> Vec<PathBuf> {
     places
 }
 
-fn said(place: &InstallLocation, program: &Path) -> Option<String> {
+fn said(place: &EngineHostOrRootfs, program: &Path) -> Option<String> {
     // Debian's configuration may have the server log to a file: `--no-defaults` has to come first.
     output_of(&mut place.command(program, &["--no-defaults", "--version"], &[])).ok()
 }

@@ -5,7 +5,6 @@
 //!
 //! `quorate-engines` supervises the process. This crate must not know who should lead, or what the catalog says.
 
-mod activity;
 mod admin;
 mod applier_blockers;
 mod audit;
@@ -14,36 +13,35 @@ mod base_settings;
 mod binlog;
 mod binlog_archiving;
 mod binlog_end;
-mod binlog_gap;
+mod binlog_event_statuses;
 mod binlog_index;
 mod binlog_mirror;
 mod binlog_retention;
-mod binlog_scan;
+mod binlog_statement_scan;
 mod bootstrap_accounts;
 mod buffer_pool_check;
-mod changed_tables;
 mod clone_plugin;
 mod collation_compat;
 mod config;
 mod copy_strategy;
 mod corruption_check;
 mod cutover;
-mod deleted_binlog_recovery;
 mod divergence_risks;
-mod error;
+mod error_conversion;
 mod external_source;
 mod flavour;
 mod gtid_domains;
 mod gtid_set;
 mod install;
-mod internal_accounts;
+mod internal_account_repair;
+mod live_parameter_apply;
 mod mariadb_backup;
 mod mbstream;
 mod memory_tables;
+mod myisam_aria_repair;
 mod nondeterministic_statements;
 mod object_inventory;
 mod parameter_translation;
-mod parameters;
 mod password;
 mod paths;
 mod paused_copy;
@@ -51,33 +49,35 @@ mod pitr_replay;
 mod plugin;
 mod procedures;
 mod read_only;
-mod read_replica_parameters;
-mod reader_handover;
+mod reader_client_handover;
+mod replica_only_parameters;
 mod replication;
 mod replication_filters;
 mod restore_relay_logs;
 mod running_server;
-mod scheduled_event_status;
 mod scheduled_events;
 mod semi_sync;
-mod semi_sync_preload;
+mod semi_sync_shims;
 mod server;
 mod server_extensions;
 mod server_open_files;
-mod sessions;
+mod server_statistics;
+mod session_monitor;
 mod smoke_test;
+mod snapshot_unsafe_tables;
 mod sql_server_impl;
+mod standby_binlog_loss;
 mod standby_binlog_numbering;
 mod statement_tokens;
 mod table_checksums;
 mod table_name_case;
-mod table_repair;
 mod temporary_files;
 mod time_zones;
 mod tools;
 mod unacknowledged_rollback;
+mod unlinked_binlog_repair;
 mod unopenable_tables;
-mod unparsable_programs;
+mod unparsable_binlog_programs;
 mod upgrade;
 mod upgrade_check;
 mod variable_probe;
@@ -85,22 +85,22 @@ mod variable_probe;
 pub use applier_blockers::ApplierBlockers;
 pub use audit::set_audit;
 pub use binlog_end::{last_transaction, log_ends_before, major_version_of, scan_logs};
-pub use binlog_gap::LOG_HOLE;
 pub use binlog_index::bad_log_indexes;
-pub use binlog_mirror::{BinlogFileExtent, BinlogMirror, BinlogRange, CompleteBinlogMirror};
+pub use binlog_mirror::{
+    BinlogFileByteRange, BinlogFileExtent, BinlogMirror, CompleteBinlogMirror,
+};
 pub use binlog_retention::{is_log_read_by_users, keep_logs, purge_logs_beyond};
 pub use bootstrap_accounts::{
     MysqlInitialAccounts, bootstrap, run_migrations, set_master_password,
 };
 pub use config::{AuroraDriverInfo, MysqlConfig, MysqlRole, SemiSyncRole, server_id};
-pub use copy_strategy::{CopyBlockingReason, CopyPauseMode, DataCopyTargetServer};
+pub use copy_strategy::{CopyClientStallReason, CopyPauseMode, DataCopyTargetServer};
 pub use corruption_check::check_data;
-pub use deleted_binlog_recovery::deleted_log;
 pub use divergence_risks::{DivergenceRisk, logged_caveats};
 pub use external_source::keep_external_source;
 pub use flavour::Flavour;
 pub use install::{MysqlInstall, MysqlVersion, find_mysql};
-pub use internal_accounts::keep_own_accounts;
+pub use internal_account_repair::keep_own_accounts;
 pub use mariadb_backup::MariadbBackupStream;
 pub use nondeterministic_statements::{UNREPEATABLE, differs_from_source, has_logged_unrepeatable};
 pub use password::{PasswordHash, password_hash, sha2_hash};
@@ -110,7 +110,7 @@ pub use plugin::lacks_tokens;
 pub use procedures::{forget_delay, keep_configuration, replica_delay};
 pub use read_only::FREE_STORAGE_ROLE;
 pub use replication::{
-    FollowerError, FollowerSourceSettings, FollowerStatus, StopPointOutcome, StopPointRequest,
+    FollowerError, FollowerSourceSettings, FollowerStatus, ReplicateUntilRequest, StopPointOutcome,
     apply_received, apply_rest, delay_in_force, follow, follow_state,
     has_damaged_replication_files, keep_applying, reset_replication, resume_receiving, set_source,
 };
@@ -124,11 +124,13 @@ pub use semi_sync::{
 };
 pub use server::{MysqlEnvironment, MysqlServer};
 pub use smoke_test::{describe_mysql, try_mysql};
-pub use sql_server_impl::{MysqlUpgradeTool, admin_password};
+pub use sql_server_impl::{MysqlMajorUpgradeJob, admin_password};
+pub use standby_binlog_loss::LOG_HOLE;
 pub use standby_binlog_numbering::number_log_apart;
 pub use table_name_case::{LOWER_CASE, record_table_case};
 pub use tools::install_in_place;
 pub use unacknowledged_rollback::{keep_last_log, undo_unanswered};
+pub use unlinked_binlog_repair::deleted_log;
 pub use upgrade::MysqlUpgrade;
 
 /// The administrator's account: every privilege, over the Unix socket only.

@@ -52,12 +52,12 @@ pub(crate) fn split(
 }
 
 /// Reads one InnoDB tablespace's content, whose blocks arrive over a channel from the thread that splits the backup stream.
-struct TablespaceBlockReader {
+struct StreamedTablespaceReader {
     coming: Receiver<Vec<u8>>,
     present: Cursor<Vec<u8>>,
 }
 
-impl Read for TablespaceBlockReader {
+impl Read for StreamedTablespaceReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         if self.present.fill_buf()?.is_empty()
             && let Ok(block) = self.coming.recv()
@@ -79,7 +79,7 @@ enum BackupChunkDestination {
 struct MbstreamSplitter<'a, R> {
     stream: BufReader<R>,
     rest: &'a Path,
-    tablespaces: SyncSender<(PathBuf, TablespaceBlockReader)>,
+    tablespaces: SyncSender<(PathBuf, StreamedTablespaceReader)>,
     open: HashMap<PathBuf, BackupChunkDestination>,
 }
 
@@ -155,7 +155,10 @@ impl<R: Read> MbstreamSplitter<'_, R> {
         let target = if is_tablespace(path) && !self.open.values().any(is_handed_on) {
             let (blocks, coming) = sync_channel(BLOCKS_AHEAD);
             let present = Cursor::default();
-            let begun = (path.to_owned(), TablespaceBlockReader { coming, present });
+            let begun = (
+                path.to_owned(),
+                StreamedTablespaceReader { coming, present },
+            );
             let sent = self.tablespaces.send(begun);
             sent.map_err(|_| io::ErrorKind::BrokenPipe)?;
             BackupChunkDestination::HandedOn(blocks, 0)

@@ -13,7 +13,7 @@ use std::fs;
 
 use quorate_engines::EngineError;
 
-use crate::binlog_scan::scan_through;
+use crate::binlog_statement_scan::scan_through;
 use crate::flavour::Flavour;
 use crate::running_server::RunningMysql;
 use crate::statement_tokens::StatementTokens;

@@ -22,7 +22,7 @@ use crate::server_extensions::own_folder;
 use crate::tools::{option, run};
 
 /// One of our server plugins.
-struct BundledPlugin {
+struct QuorateServerPlugin {
     /// The file name by which a MySQL or MariaDB server loads the plugin.
     name: &'static str,
     /// The compiled plugin. Empty if Quorate was built without a C compiler.
@@ -56,7 +56,7 @@ pub(crate) const AURORA_FILE: &str = "quorate_aurora.so";
 /// The oldest MySQL that gets the Aurora plugin. Older versions lack `CREATE FUNCTION IF NOT EXISTS`.
 const AURORA_SINCE: MysqlVersion = MysqlVersion(8, 0, 29);
 
-static AURORA: BundledPlugin = BundledPlugin {
+static AURORA: QuorateServerPlugin = QuorateServerPlugin {
     name: AURORA_FILE,
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_aurora.so")),
     trial: PluginCompatibilityTest::Answer {
@@ -65,7 +65,7 @@ static AURORA: BundledPlugin = BundledPlugin {
     },
     loss: "information_schema.replica_host_status, aurora_version and aurora_server_id",
 };
-static AURORA_OF_MYSQL: BundledPlugin = BundledPlugin {
+static AURORA_OF_MYSQL: QuorateServerPlugin = QuorateServerPlugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_aurora.so")),
     trial: PluginCompatibilityTest::Names {
         all: &[
@@ -82,7 +82,7 @@ static AURORA_OF_MYSQL: BundledPlugin = BundledPlugin {
     },
     ..AURORA
 };
-static TOKENS: BundledPlugin = BundledPlugin {
+static TOKENS: QuorateServerPlugin = QuorateServerPlugin {
     name: "quorate_iam.so",
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_iam.so")),
     trial: PluginCompatibilityTest::Answer {
@@ -92,7 +92,7 @@ static TOKENS: BundledPlugin = BundledPlugin {
     },
     loss: "AWSAuthenticationPlugin",
 };
-static TOKENS_OF_MYSQL: BundledPlugin = BundledPlugin {
+static TOKENS_OF_MYSQL: QuorateServerPlugin = QuorateServerPlugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_iam.so")),
     trial: PluginCompatibilityTest::Names {
         all: &[
@@ -113,7 +113,7 @@ static TOKENS_OF_MYSQL: BundledPlugin = BundledPlugin {
 /// The feature that users lose if a server does not load the plugin [`LIMITS`].
 pub(crate) const LIMITS_LOSS: &str = "the plugin that keeps SUPER and FILE from the master user";
 
-static LIMITS: BundledPlugin = BundledPlugin {
+static LIMITS: QuorateServerPlugin = QuorateServerPlugin {
     name: "quorate_limits.so",
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_limits.so")),
     trial: PluginCompatibilityTest::Answer {
@@ -124,7 +124,7 @@ static LIMITS: BundledPlugin = BundledPlugin {
     loss: LIMITS_LOSS,
 };
 
-static LIMITS_OF_MYSQL: BundledPlugin = BundledPlugin {
+static LIMITS_OF_MYSQL: QuorateServerPlugin = QuorateServerPlugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_limits.so")),
     trial: PluginCompatibilityTest::Preload,
     ..LIMITS
@@ -151,7 +151,7 @@ impl AvailablePlugins {
         files.collect::<Vec<_>>().join(";")
     }
 
-    fn all(&self) -> impl Iterator<Item = &'static BundledPlugin> {
+    fn all(&self) -> impl Iterator<Item = &'static QuorateServerPlugin> {
         let (aurora, tokens, limits) = match self.flavour {
             Flavour::Mariadb => (&AURORA, &TOKENS, &LIMITS),
             Flavour::Mysql => (&AURORA_OF_MYSQL, &TOKENS_OF_MYSQL, &LIMITS_OF_MYSQL),
@@ -214,7 +214,7 @@ impl MysqlEnvironment {
     }
 }
 
-impl BundledPlugin {
+impl QuorateServerPlugin {
     /// Runs the plugin's compatibility checks that need no running server.
     fn check(&self, host: &MysqlEnvironment) -> Result<(), String> {
         if self.built.is_empty() {

@@ -14,9 +14,9 @@ use quorate_base::UnixMillis;
 use crate::binlog::{
     BinlogEventKind, BinlogReader, BinlogTransactionHeader, MAGIC, previous, start_of_stream,
 };
+use crate::binlog_event_statuses::ScheduledEventStatuses;
 use crate::gtid_domains::is_domain;
 use crate::gtid_set::GtidSet;
-use crate::scheduled_event_status::ScheduledEventStatuses;
 
 /// The archived binlog of one primary. After a promotion, the archive continues with the new primary's binlog.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -12,24 +12,24 @@ use quorate_engines::{
 use tokio::sync::Mutex;
 
 use crate::admin::{MysqlAdminConnector, literal};
-use crate::binlog_retention::BinlogRestartTimes;
-use crate::binlog_scan::BinlogScanPosition;
+use crate::binlog_event_statuses::ScheduledEventStatuses;
+use crate::binlog_retention::BinlogStartupTimes;
+use crate::binlog_statement_scan::BinlogScanPosition;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig, MysqlRole};
-use crate::error::mysql_error;
+use crate::error_conversion::mysql_error;
 use crate::external_source::ExternalReplicationAttempt;
 use crate::flavour::Flavour;
 use crate::install::{MysqlInstall, MysqlVersion};
-use crate::internal_accounts::{AdminAccount, InternalAccountMonitor};
+use crate::internal_account_repair::{AdminAccount, InternalAccountLossDetector};
+use crate::live_parameter_apply::ParameterStatus;
+use crate::myisam_aria_repair::repair_tables;
 use crate::nondeterministic_statements::DIFFERS;
 use crate::parameter_translation::READ_ONLY;
-use crate::parameters::ParameterStatus;
 use crate::paths::MysqlPaths;
-use crate::read_replica_parameters::ReadReplicaParameterState;
-use crate::scheduled_event_status::ScheduledEventStatuses;
+use crate::replica_only_parameters::ReplicaWriteAndFilterState;
 use crate::scheduled_events::restore_event_status;
 use crate::semi_sync::{NO_SUCH_THREAD, waits};
-use crate::server_extensions::ServerExtensions;
-use crate::table_repair::repair_tables;
+use crate::server_extensions::AddedServerExtensions;
 use crate::{ADMIN_USER, memory_tables, table_name_case};
 
 const READY_POLL_BACKOFF: Backoff = Backoff::from_millis(5, 50);
@@ -45,11 +45,11 @@ pub struct RunningMysql {
     paths: MysqlPaths,
     account: EngineOsAccount,
     pub(crate) config: Mutex<MysqlConfig>,
-    pub(crate) additions: ServerExtensions,
+    pub(crate) additions: AddedServerExtensions,
     pub(crate) outcome: Mutex<ParameterStatus>,
     /// None unless the server is a read replica.
-    pub(crate) replica: Mutex<Option<ReadReplicaParameterState>>,
-    started: BinlogRestartTimes,
+    pub(crate) replica: Mutex<Option<ReplicaWriteAndFilterState>>,
+    started: BinlogStartupTimes,
     /// Whether the server started as a replica with MEMORY tables, and so lacks some of their rows.
     lacks_memory_rows: bool,
     admin: MysqlAdminConnector,
@@ -57,7 +57,7 @@ pub struct RunningMysql {
     stray: AtomicBool,
     /// A separate connection for binlog queries: they wait while commits wait for a standby, and nothing else may wait with them.
     log_admin: MysqlAdminConnector,
-    account_watch: InternalAccountMonitor,
+    account_watch: InternalAccountLossDetector,
     /// How far the binlog has been scanned for non-deterministic statements.
     scanned_through: Mutex<Option<BinlogScanPosition>>,
     /// The latest attempt to replicate from an external source.
@@ -86,8 +86,8 @@ impl RunningMysql {
         (config, outcome, additions, started): (
             MysqlConfig,
             ParameterStatus,
-            ServerExtensions,
-            BinlogRestartTimes,
+            AddedServerExtensions,
+            BinlogStartupTimes,
         ),
         lacks_memory_rows: bool,
         (admin, admin_password): (AdminAccount, &str),
@@ -98,7 +98,7 @@ impl RunningMysql {
         RunningMysql {
             admin: connection(),
             log_admin: connection(),
-            account_watch: InternalAccountMonitor::new(admin, connection()),
+            account_watch: InternalAccountLossDetector::new(admin, connection()),
             outcome: Mutex::new(outcome),
             config: Mutex::new(config),
             replica: Mutex::new(None),
@@ -133,11 +133,11 @@ impl RunningMysql {
         &self.scanned_through
     }
 
-    pub(crate) fn account_watch(&self) -> &InternalAccountMonitor {
+    pub(crate) fn account_watch(&self) -> &InternalAccountLossDetector {
         &self.account_watch
     }
 
-    pub(crate) fn started(&self) -> BinlogRestartTimes {
+    pub(crate) fn started(&self) -> BinlogStartupTimes {
         self.started
     }
 

@@ -6,9 +6,9 @@
 use quorate_engines::EngineError;
 
 use crate::admin::{identifier, literal};
+use crate::binlog_event_statuses::ScheduledEventStatuses;
 use crate::flavour::Flavour;
 use crate::running_server::RunningMysql;
-use crate::scheduled_event_status::ScheduledEventStatuses;
 
 const LIST: &str = "mysql.rds_disabled_events";
 

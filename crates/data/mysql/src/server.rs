@@ -9,19 +9,19 @@ use quorate_engines::{
 };
 
 use crate::admin::{plain_session, quiet_session};
-use crate::binlog_retention::BinlogRestartTimes;
+use crate::binlog_retention::BinlogStartupTimes;
 use crate::buffer_pool_check::require_fit;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig};
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
-use crate::internal_accounts::AdminAccount;
+use crate::internal_account_repair::AdminAccount;
+use crate::live_parameter_apply::ParameterStatus;
 use crate::parameter_translation::fitting;
-use crate::parameters::ParameterStatus;
 use crate::paths::MysqlPaths;
 use crate::pitr_replay::START_MAX;
 use crate::read_only::UNLOGGED;
 use crate::running_server::RunningMysql;
-use crate::server_extensions::ServerExtensions;
+use crate::server_extensions::AddedServerExtensions;
 use crate::table_name_case::{self, LOWER_CASE};
 use crate::{memory_tables, plugin};
 
@@ -178,7 +178,8 @@ impl MysqlServer {
         );
         let answers = config.role.acknowledges_commits();
         paths.clear(account, flavour, answers).await?;
-        let additions = ServerExtensions::provide(&self.host, paths, config.aurora.is_some()).await;
+        let additions =
+            AddedServerExtensions::provide(&self.host, paths, config.aurora.is_some()).await;
         paths.empty_tmp(account)?;
         let text = config.render(flavour, paths, &additions)?;
         account.write_private(&paths.config(), &text)?;
@@ -196,7 +197,7 @@ impl MysqlServer {
         if lacks_rows {
             command.extend(memory_tables::options(flavour));
         }
-        let started = BinlogRestartTimes::now(&paths.data());
+        let started = BinlogStartupTimes::now(&paths.data());
         let process = EngineProcess::launch(EngineLaunchOptions {
             guard: &self.host.guard,
             account,
@@ -222,7 +223,7 @@ impl MysqlServer {
         ))
     }
 
-    fn command(&self, additions: &ServerExtensions) -> Vec<OsString> {
+    fn command(&self, additions: &AddedServerExtensions) -> Vec<OsString> {
         let mut defaults = OsString::from("--defaults-file=");
         defaults.push(self.paths.config());
         let mut command: Vec<OsString> = Vec::new();
@@ -249,7 +250,7 @@ pub(crate) fn uuid(server_id: u32) -> String {
 /// The statements that the server runs before it accepts connections. They are not replicated: each server runs its own.
 fn first_statements(
     flavour: Flavour,
-    additions: &ServerExtensions,
+    additions: &AddedServerExtensions,
     admin: &AdminAccount,
     lacks_memory_rows: bool,
 ) -> String {

@@ -10,11 +10,11 @@ use crate::paths::MysqlPaths;
 use crate::plugin::AvailablePlugins;
 use crate::running_server::RunningMysql;
 use crate::server::MysqlEnvironment;
-use crate::{collation_compat, plugin, semi_sync_preload};
+use crate::{collation_compat, plugin, semi_sync_shims};
 
 /// The plugins, collation and preloaded module that Quorate can add to a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct ServerExtensions {
+pub(crate) struct AddedServerExtensions {
     /// The installation's plugins and ours.
     pub(crate) plugins: Option<AvailablePlugins>,
     /// The folder with the installation's collations and MySQL 8's default one.
@@ -23,24 +23,24 @@ pub(crate) struct ServerExtensions {
     pub(crate) in_step: Option<PathBuf>,
 }
 
-impl ServerExtensions {
+impl AddedServerExtensions {
     /// Returns our plugins, collation and preloaded module for the installed server version, and creates missing ones.
     pub(crate) async fn provide(
         host: &MysqlEnvironment,
         paths: &MysqlPaths,
         is_clusters: bool,
-    ) -> ServerExtensions {
+    ) -> AddedServerExtensions {
         if host.install.flavour == Flavour::Mysql {
-            return ServerExtensions {
+            return AddedServerExtensions {
                 plugins: plugin::provide(host, paths, is_clusters).await,
                 collations: None,
-                in_step: semi_sync_preload::provide(host),
+                in_step: semi_sync_shims::provide(host),
             };
         }
-        ServerExtensions {
+        AddedServerExtensions {
             plugins: plugin::provide(host, paths, is_clusters).await,
             collations: collation_compat::provide(host),
-            in_step: semi_sync_preload::provide(host).filter(|_| !is_clusters),
+            in_step: semi_sync_shims::provide(host).filter(|_| !is_clusters),
         }
     }
 }
@@ -63,7 +63,7 @@ impl MysqlEnvironment {
                 self.lacks_aurora_tables()
                     .unwrap_or_else(|| without("the tables that Aurora's drivers read"))
             }),
-            semi_sync_preload::provide(self)
+            semi_sync_shims::provide(self)
                 .is_none()
                 .then(|| without(in_step)),
         ];

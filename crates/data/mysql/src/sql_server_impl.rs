@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use quorate_engines::{
-    ArchivedLogPosition, ChecksumCursor, CutoverOperations, EngineError, EngineExitKind,
-    EngineProcess, LastRelayLogTransaction, NewLogFileRanges, ParameterApplyResult,
-    ServerActivityStats, SessionMonitor, SqlServer, StopMode, TableChecksumPass,
-    TemporaryFileUsage, TransactionLogUsage, UpgradeTool, answers_login,
+    ArchivedLogPosition, CutoverOperations, EngineError, EngineExitKind, EngineProcess,
+    LastRelayLogTransaction, ParameterApplyResult, ServerActivityStats, SessionAdminConnection,
+    SqlServer, StopMode, TableChecksumCursor, TableChecksumPass, TemporaryFileUsage,
+    TransactionLogUsage, UnarchivedLogRanges, UpgradeTool, answers_login,
 };
 use rand::Rng;
 
 use crate::replication::text;
-use crate::sessions::MysqlSessionMonitor;
+use crate::session_monitor::MysqlSessionMonitor;
 use crate::{
     MysqlUpgrade, PasswordHash, RunningMysql, follow_state, go_on_alone, is_log_read_by_users,
     run_migrations, set_master_password, temporary_files, wait_for_standby,
@@ -33,7 +33,7 @@ pub fn admin_password() -> String {
 
 #[async_trait]
 impl SqlServer for RunningMysql {
-    async fn monitor_sessions(&self) -> Result<Box<dyn SessionMonitor>, EngineError> {
+    async fn monitor_sessions(&self) -> Result<Box<dyn SessionAdminConnection>, EngineError> {
         Ok(Box::new(MysqlSessionMonitor {
             connection: self.session(),
             flavour: self.flavour(),
@@ -123,7 +123,7 @@ impl SqlServer for RunningMysql {
     }
 
     async fn activity(&self) -> Result<ServerActivityStats, EngineError> {
-        super::activity::read(self).await
+        super::server_statistics::read(self).await
     }
 
     async fn log_usage(&self) -> Result<TransactionLogUsage, EngineError> {
@@ -185,7 +185,7 @@ impl SqlServer for RunningMysql {
 
     async fn checksums(
         &self,
-        from: Option<ChecksumCursor>,
+        from: Option<TableChecksumCursor>,
         deadline: Instant,
     ) -> Result<TableChecksumPass, EngineError> {
         self.checksums(from, deadline).await
@@ -206,7 +206,7 @@ impl SqlServer for RunningMysql {
         after: &ArchivedLogPosition,
         end: &ArchivedLogPosition,
         bytes_max: u64,
-    ) -> Result<NewLogFileRanges<ArchivedLogPosition>, EngineError> {
+    ) -> Result<UnarchivedLogRanges<ArchivedLogPosition>, EngineError> {
         let (ArchivedLogPosition::Mariadb(after), ArchivedLogPosition::Mariadb(end)) = (after, end)
         else {
             return Err(ArchivedLogPosition::of_another_engine());
@@ -235,7 +235,7 @@ impl SqlServer for RunningMysql {
 }
 
 /// A major version upgrade: the target version's tool, and the running server whose data it upgrades.
-pub struct MysqlUpgradeTool {
+pub struct MysqlMajorUpgradeJob {
     /// The upgrade tool of the target version.
     pub tool: MysqlUpgrade,
     /// The running server whose data is to be upgraded.
@@ -243,7 +243,7 @@ pub struct MysqlUpgradeTool {
 }
 
 #[async_trait]
-impl UpgradeTool for MysqlUpgradeTool {
+impl UpgradeTool for MysqlMajorUpgradeJob {
     async fn check(&self) -> Result<(), EngineError> {
         self.tool.check(&self.server).await
     }

@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 
 use mysql_async::{Row, Value};
 use quorate_engines::{
-    ChecksumComparison, ChecksumCursor, ChecksumQueryResult, EngineError, TableChecksumPass,
+    ChecksumComparison, ChecksumQueryResult, EngineError, TableChecksumCursor, TableChecksumPass,
     blocking,
 };
 
 use crate::admin::{MysqlAdminConnector, identifier};
 use crate::binlog_archiving::logged_by;
-use crate::changed_tables::{SnapshotBinlogWindow, TablesChangedNearSnapshot};
 use crate::flavour::Flavour;
 use crate::pitr_replay::parse_transactions;
 use crate::running_server::RunningMysql;
+use crate::snapshot_unsafe_tables::{SnapshotBinlogWindow, TablesChangedNearSnapshot};
 
 const DOING: &str = "take checksums";
 /// Target size of one checksummed range. A user's `ALTER TABLE`, or a write to a non-transactional table, waits for at most one
@@ -65,7 +65,7 @@ impl RunningMysql {
     /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Io`].
     pub async fn checksums(
         &self,
-        from: Option<ChecksumCursor>,
+        from: Option<TableChecksumCursor>,
         deadline: Instant,
     ) -> Result<TableChecksumPass, EngineError> {
         let flavour = self.flavour();
@@ -214,7 +214,7 @@ impl ChecksumSessions {
         table: &TableToChecksum,
         mut key: Option<String>,
         sums: &mut TableChecksumPass,
-    ) -> Result<Option<ChecksumCursor>, EngineError> {
+    ) -> Result<Option<TableChecksumCursor>, EngineError> {
         let part = |query, answer| ChecksumQueryResult {
             database: table.database.clone(),
             table: table.name.clone(),
@@ -224,7 +224,7 @@ impl ChecksumSessions {
         };
         loop {
             if !sums.parts.is_empty() && Instant::now() >= self.deadline {
-                return Ok(Some(ChecksumCursor {
+                return Ok(Some(TableChecksumCursor {
                     database: table.database.clone(),
                     table: table.name.clone(),
                     from: key,

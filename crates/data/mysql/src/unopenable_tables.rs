@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use quorate_engines::EngineError;
-use quorate_integrity::{BAD_PAGES_MAX, BadPage, PageDamageKind};
+use quorate_integrity::{BAD_PAGES_MAX, FirstBadPage, PageDamageKind};
 
 use crate::admin::identifier;
 use crate::flavour::Flavour;
@@ -34,7 +34,7 @@ impl RunningMysql {
     pub async fn unopenable_tables(
         &self,
         only: Option<&[PathBuf]>,
-    ) -> Result<Vec<BadPage>, EngineError> {
+    ) -> Result<Vec<FirstBadPage>, EngineError> {
         let session = self.session();
         session.ask(DOING, SESSION).await?;
         let mut bad = Vec::new();
@@ -53,7 +53,7 @@ impl RunningMysql {
             );
             match session.ask_within(SLOW_MAX, DOING, &read).await {
                 Err(error) if error.mysql_code().is_none() => return Err(error),
-                Err(error) if is_damage(&error) => bad.push(BadPage {
+                Err(error) if is_damage(&error) => bad.push(FirstBadPage {
                     file,
                     page: 0,
                     fault: PageDamageKind::Unopenable,
@@ -71,7 +71,7 @@ impl RunningMysql {
     async fn lost_definitions(
         &self,
         only: Option<&[PathBuf]>,
-    ) -> Result<Vec<BadPage>, EngineError> {
+    ) -> Result<Vec<FirstBadPage>, EngineError> {
         let missing = async || {
             let rows = self
                 .session()
@@ -89,7 +89,7 @@ impl RunningMysql {
             tokio::time::sleep(RENAME_WAIT).await;
             lost = &lost & &missing().await?;
         }
-        let bad = |file| BadPage {
+        let bad = |file| FirstBadPage {
             file,
             page: 0,
             fault: PageDamageKind::Lost,

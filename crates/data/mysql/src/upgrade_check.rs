@@ -19,7 +19,7 @@ use crate::sql_server_impl::admin_password;
 use crate::table_checksums::{SESSION, column};
 use crate::table_name_case::LOWER_CASE;
 use crate::tools::install_in_place;
-use crate::unparsable_programs::StoredProgram;
+use crate::unparsable_binlog_programs::StoredProgramDefinition;
 
 /// The first MySQL version without native password authentication.
 const WITHOUT_NATIVE: MysqlVersion = MysqlVersion(9, 0, 0);
@@ -149,7 +149,7 @@ async fn unparsable_programs(
         // An event's time zone comes before its text.
         let text_at = if kind == "EVENT" { 3 } else { 2 };
         for row in definitions {
-            let program = StoredProgram::new(column(&row, text_at), &column(&row, 1))?;
+            let program = StoredProgramDefinition::new(column(&row, text_at), &column(&row, 1))?;
             if let Some(error) = program.syntax_error(&parser).await?
                 && program.syntax_error(&running.session()).await?.is_none()
             {

@@ -9,8 +9,8 @@ use quorate_engines::{
 
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
+use crate::live_parameter_apply::SET_AT_START;
 use crate::parameter_translation::{ISOLATION, MARIADB_ISOLATION, TIME_ZONE, is_of_characters};
-use crate::parameters::SET_AT_START;
 use crate::running_server::RunningMysql;
 
 const DOING: &str = "ask for the variables";

@@ -10,7 +10,7 @@ use std::time::Duration;
 use quorate_engines::guard::EngineGuardProgram;
 use quorate_engines::token_logins::TokenLoginMode;
 use quorate_engines::{CgroupLimits, EngineOsAccount, LeaseDeadline, MemberPaths};
-use quorate_postgres::{PostgresConfig, PostgresEnvironment, PostgresServer, find_postgres};
+use quorate_postgres::{PostgresConfig, PostgresNodeContext, PostgresServer, find_postgres};
 
 /// The interval between renewals of the test node's lease.
 const RENEWAL: Duration = Duration::from_millis(100);
@@ -45,7 +45,7 @@ async fn node(args: Vec<OsString>) -> Result<(), Box<dyn std::error::Error>> {
     let lease = Duration::from_millis(text(2).parse()?);
     let account = EngineOsAccount::resolve(None)?;
     let paths = MemberPaths::new(Path::new(&root), &account)?;
-    let host = PostgresEnvironment {
+    let host = PostgresNodeContext {
         install: find_postgres(&[])?.remove(0),
         account,
         guard: EngineGuardProgram::own(),

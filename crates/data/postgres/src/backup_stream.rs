@@ -12,7 +12,7 @@ use tokio_postgres::{Client, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::conninfo::UpstreamSettings;
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::{ADMIN_DATABASE, REPLICATION_ROLE};
 
 /// Makes a server retain its WAL from its last checkpoint on, until the returned session is dropped.

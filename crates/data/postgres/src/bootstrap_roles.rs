@@ -10,8 +10,8 @@
 use quorate_engines::EngineError;
 use tokio_postgres::Client;
 
-use crate::admin::CommitWaitMode;
-use crate::error::sql_error;
+use crate::admin_connection::CommitWaitMode;
+use crate::error_conversion::sql_error;
 use crate::installations::PostgresVersion;
 use crate::running_server::RunningPostgres;
 use crate::startup_migrations::run_migrations;

@@ -18,7 +18,7 @@ use quorate_engines::{
 
 use crate::conninfo::UpstreamSettings;
 use crate::preload_list::preloaded;
-use crate::preload_modules::PreloadModulePaths;
+use crate::preload_module_build::PreloadModulePaths;
 use crate::shared_standby::PAUSE_COMMAND;
 use crate::token_users::token_rules;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};

@@ -3,8 +3,8 @@
 
 use quorate_engines::EngineError;
 
-use crate::admin::CommitWaitMode;
-use crate::error::sql_error;
+use crate::admin_connection::CommitWaitMode;
+use crate::error_conversion::sql_error;
 use crate::running_server::RunningPostgres;
 
 const DATABASES: &str =

@@ -11,10 +11,10 @@ use crate::backup_stream::open_session;
 use crate::conninfo::UpstreamSettings;
 use crate::controldata::ControlData;
 use crate::status_queries::{ask, get};
-use crate::timelines::{TimelineHistory, segment_start};
-use crate::wal::number;
 use crate::wal_archiving::LOG_FOLDER;
 use crate::wal_end::history_of;
+use crate::wal_record_reader::number;
+use crate::wal_segment_ranges::{TimelineHistory, segment_start};
 
 const DOING: &str = "find the log after the fork";
 const NEWEST_HISTORY: &str =

@@ -9,7 +9,7 @@ const PAGE_BYTES: u64 = 8_192;
 
 /// A server's positions in its WAL. Each is the end of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct WalFlushPositions {
+pub struct ReplayedAndFlushedWal {
     /// How far a follower has replayed; none on a primary.
     pub replayed: Option<WalPosition>,
     /// How far the server has written or received, and flushed; none while that is in the middle of a record.
@@ -62,11 +62,11 @@ impl RunningPostgres {
     ///
     /// # Errors
     /// [`EngineError::Sql`].
-    pub async fn flushed_wal(&self) -> Result<WalFlushPositions, EngineError> {
+    pub async fn flushed_wal(&self) -> Result<ReplayedAndFlushedWal, EngineError> {
         const QUERY: &str = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()::text END,
             CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END::text";
         let rows = ask(&*self.admin().await?, "ask what is flushed", QUERY, &[]).await?;
-        Ok(WalFlushPositions {
+        Ok(ReplayedAndFlushedWal {
             replayed: position(&rows[0], 0)?,
             // PostgreSQL splits a record only at a page's boundary, when it writes and when it sends.
             flushed: position(&rows[0], 1)?.filter(|at| !at.0.is_multiple_of(PAGE_BYTES)),

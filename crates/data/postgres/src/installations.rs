@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use quorate_engines::{EngineError, EngineMountSpec, EngineRootfs, InstallLocation, output_of};
+use quorate_engines::{EngineError, EngineHostOrRootfs, EngineMountSpec, EngineRootfs, output_of};
 
 /// The executables that a PostgreSQL installation must have to be usable.
 const PROGRAMS: [&str; 6] = [
@@ -57,7 +57,7 @@ impl fmt::Display for PostgresVersion {
 /// A complete installation of PostgreSQL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostgresInstall {
-    place: InstallLocation,
+    place: EngineHostOrRootfs,
     bin: PathBuf,
     version: PostgresVersion,
     asks_directories: bool,
@@ -71,7 +71,7 @@ impl PostgresInstall {
     /// # Errors
     /// [`EngineError::NotInstalled`] names the executable that is missing, or the version that cannot be read.
     pub fn open(bin: &Path) -> Result<PostgresInstall, EngineError> {
-        PostgresInstall::inspect(InstallLocation::default(), bin)
+        PostgresInstall::inspect(EngineHostOrRootfs::default(), bin)
     }
 
     /// The complete installations in an engine root (unpacked image), newest version first.
@@ -79,7 +79,7 @@ impl PostgresInstall {
     /// # Errors
     /// [`EngineError::Root`] when the root has an installation that cannot be run on this host, or is too old.
     pub fn open_in(root: &EngineRootfs) -> Result<Vec<PostgresInstall>, EngineError> {
-        let place = InstallLocation::within(root);
+        let place = EngineHostOrRootfs::within(root);
         let debian = root.names(Path::new(DEBIAN_ROOT)).into_iter();
         let debian = debian.map(|major| Path::new(DEBIAN_ROOT).join(major).join("bin"));
         let bins = debian.chain(ROOT_BINS.map(PathBuf::from));
@@ -112,7 +112,7 @@ impl PostgresInstall {
         PostgresInstall::inspect(self.place.clone(), &self.bin)
     }
 
-    fn inspect(place: InstallLocation, bin: &Path) -> Result<PostgresInstall, EngineError> {
+    fn inspect(place: EngineHostOrRootfs, bin: &Path) -> Result<PostgresInstall, EngineError> {
         let wrong = |detail: String| EngineError::NotInstalled { detail };
         if let Some(missing) = PROGRAMS.iter().find(|name| !place.is_file(&bin.join(name))) {
             return Err(wrong(format!("`{}` has no {missing}", bin.display())));
@@ -210,7 +210,7 @@ impl PostgresInstall {
     }
 
     /// Where the installation is: on the host, or in an unpacked container image.
-    pub(crate) fn place(&self) -> &InstallLocation {
+    pub(crate) fn place(&self) -> &EngineHostOrRootfs {
         &self.place
     }
 
@@ -316,7 +316,7 @@ mod tests {
         assert!(found[0].asks_directories());
         let prefix = tempfile::tempdir().unwrap();
         let elsewhere = PostgresInstall {
-            place: InstallLocation::default(),
+            place: EngineHostOrRootfs::default(),
             bin: prefix.path().join("bin"),
             version: found[0].version(),
             stamp: None,

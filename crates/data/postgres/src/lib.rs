@@ -2,67 +2,68 @@
 //!
 //! `quorate-engines` supervises the process. This crate must not know who should lead, or what the catalog says.
 
-mod activity;
-mod admin;
+mod admin_connection;
 mod backup_stream;
 mod bootstrap_roles;
-mod cancel;
+mod cancel_forwarding;
 mod config;
 mod conninfo;
 mod controldata;
 mod corruption_check;
 mod cutover;
 mod diverged_wal;
+mod effective_settings;
 mod end_writes;
-mod error;
+mod error_conversion;
 mod flushed_wal;
 mod installations;
 mod lag;
 mod locales;
 mod logical_slots;
 mod mvcc_snapshot;
+mod non_wal_state;
 mod pitr_replay;
 mod preload_list;
-mod preload_modules;
+mod preload_module_build;
 mod running_server;
 mod server;
-mod server_settings;
+mod server_statistics;
 mod sessions;
 mod shared_standby;
 mod smoke_test;
 mod sql_server_impl;
-pub mod standby_shared_files;
+pub mod standby_page_sharing;
 mod startup_migrations;
 mod status_queries;
 mod sync_replication;
 mod table_checksums;
 mod temporary_files;
-mod timelines;
 mod token_users;
 mod tools;
-mod unreplicated_state;
 mod upgrade;
-mod wal;
 mod wal_archiving;
 mod wal_end;
+mod wal_record_reader;
+mod wal_segment_ranges;
 
 pub use bootstrap_roles::{PostgresInitialRoles, bootstrap, create_database, set_master_password};
-pub use cancel::CancelRequestOutcome;
+pub use cancel_forwarding::CancelRequestOutcome;
 pub use config::PostgresConfig;
 pub use conninfo::UpstreamSettings;
 pub use controldata::{ControlData, raise_to};
 pub use corruption_check::check_data;
+pub use effective_settings::describe_settings;
 pub use end_writes::{end_writes_before, server_time};
-pub use flushed_wal::WalFlushPositions;
+pub use flushed_wal::ReplayedAndFlushedWal;
 pub use installations::{PostgresInstall, PostgresVersion, find_postgres};
 pub use lag::FollowerLag;
 pub use logical_slots::{
-    LostSlot, SlotRecorder, SlotTakeover, SlotTakeoverOutcome, StandbyWalRetention,
+    LostSlot, SlotRecorder, SlotTakeover, SlotTakeoverOutcome, StandbySlotWalRetention,
 };
-pub use preload_modules::MAJORS as MODULE_MAJORS;
+pub use non_wal_state::unreplicated;
+pub use preload_module_build::MAJORS as MODULE_MAJORS;
 pub use running_server::RunningPostgres;
-pub use server::{PostgresEnvironment, PostgresServer};
-pub use server_settings::describe_settings;
+pub use server::{PostgresNodeContext, PostgresServer};
 pub use shared_standby::log_to_replay;
 pub use smoke_test::{describe_postgres, try_postgres};
 pub use sql_server_impl::PostgresUpgradeTool;
@@ -73,13 +74,12 @@ pub use status_queries::{
     slots, sync_waiters, waiting_for_sync,
 };
 pub use sync_replication::waits_from_start;
-pub use timelines::segment_start;
 pub use token_users::keep_password_users;
 pub use tools::{PostgresTools, RewindOutcome};
-pub use unreplicated_state::unreplicated;
 pub use upgrade::{PostgresUpgrade, analyze, renew_roles};
 pub use wal_archiving::ARCHIVE_SLOT;
 pub use wal_end::{KnownDroppedFiles, damaged_history, removed_by_wal, scan_wal, wal_end};
+pub use wal_segment_ranges::segment_start;
 
 /// The administrator's role: superuser, over the Unix socket only.
 pub const ADMIN_ROLE: &str = "rdsadmin";

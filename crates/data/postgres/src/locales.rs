@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use flate2::read::GzDecoder;
 use quorate_engines::{EngineOsAccount, durable_files, make_open_dir};
 
-use crate::server::PostgresEnvironment;
+use crate::server::PostgresNodeContext;
 
 /// The host's locale folder. It follows ours in `LOCPATH`, because older C libraries load `C.UTF-8` from it.
 const HOSTS_OWN: &str = "/usr/lib/locale";
@@ -55,7 +55,7 @@ pub(crate) fn mark(data: &Path, account: &EngineOsAccount) -> io::Result<()> {
 ///
 /// # Errors
 /// When the bundled locales cannot be put into the folder of modules.
-pub(crate) fn before_command(host: &PostgresEnvironment) -> io::Result<Vec<OsString>> {
+pub(crate) fn before_command(host: &PostgresNodeContext) -> io::Result<Vec<OsString>> {
     let mut variable = OsString::from("LOCPATH=");
     variable.push(provide(&host.modules)?);
     variable.push(":");
@@ -65,7 +65,7 @@ pub(crate) fn before_command(host: &PostgresEnvironment) -> io::Result<Vec<OsStr
 
 /// The command prefix that selects Quorate's bundled locales, if this data folder was created with them; otherwise empty.
 pub(crate) fn before_command_on(
-    host: &PostgresEnvironment,
+    host: &PostgresNodeContext,
     data: &Path,
 ) -> io::Result<Vec<OsString>> {
     if are_used(data) {

@@ -8,15 +8,15 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, StopMode, TableChecksumPass, TimelineId, WalPosition};
 
-use crate::admin::CommitWaitMode;
+use crate::admin_connection::CommitWaitMode;
 use crate::config::PostgresConfig;
 use crate::controldata::{ControlData, raise_to};
 use crate::mvcc_snapshot::MvccSnapshot;
 use crate::running_server::RunningPostgres;
 use crate::server::PostgresServer;
-use crate::timelines::{TimelineHistory, history_file};
-use crate::wal::{BackupStartPositions, RestoreTargetWalScan, WalReader};
 use crate::wal_archiving::{LOG_FOLDER, newest_timeline, read_history};
+use crate::wal_record_reader::{BackupStartPositions, RestoreTargetWalScan, WalReader};
+use crate::wal_segment_ranges::{TimelineHistory, history_file};
 
 const POLL_EVERY: Duration = Duration::from_millis(20);
 /// How long the replay of a log may take.

@@ -16,10 +16,10 @@ use tokio::sync::{Mutex, MutexGuard};
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
-use crate::admin::{CommitWaitMode, PostgresAdminConnector};
+use crate::admin_connection::{CommitWaitMode, PostgresAdminConnector};
 use crate::config::PostgresConfig;
-use crate::error::sql_error;
-use crate::preload_modules::PreloadModulePaths;
+use crate::error_conversion::sql_error;
+use crate::preload_module_build::PreloadModulePaths;
 use crate::status_queries::{ask, get, pending_restart};
 
 /// Bounds of the backoff between readiness polls.

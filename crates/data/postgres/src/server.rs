@@ -12,7 +12,7 @@ use quorate_engines::{
 
 use crate::config::PostgresConfig;
 use crate::installations::PostgresInstall;
-use crate::preload_modules::PreloadModulePaths;
+use crate::preload_module_build::PreloadModulePaths;
 use crate::running_server::{PostgresLaunchInfo, RunningPostgres};
 use crate::{locales, logical_slots};
 
@@ -25,7 +25,7 @@ const REHEARSAL: [(&str, &str); 3] = [
 
 /// The installation, account and supervisor program that all PostgreSQL members of a node share.
 #[derive(Debug, Clone)]
-pub struct PostgresEnvironment {
+pub struct PostgresNodeContext {
     /// The engine's executables.
     pub install: PostgresInstall,
     /// The OS account that the programs run as.
@@ -37,7 +37,7 @@ pub struct PostgresEnvironment {
     pub modules: PathBuf,
 }
 
-impl PostgresEnvironment {
+impl PostgresNodeContext {
     /// Describes the mounts with which PostgreSQL's executables run. They include the server's folder, its socket folder, Quorate's
     /// libraries, and the folders in `also`.
     pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> EngineMountSpec {
@@ -50,7 +50,7 @@ impl PostgresEnvironment {
 /// One PostgreSQL server, running or not.
 #[derive(Debug, Clone)]
 pub struct PostgresServer {
-    host: PostgresEnvironment,
+    host: PostgresNodeContext,
     paths: MemberPaths,
     limits: CgroupLimits,
     is_rehearsal: bool,
@@ -60,7 +60,7 @@ impl PostgresServer {
     /// Describes a server on `paths`, without I/O.
     #[must_use]
     pub fn new(
-        host: PostgresEnvironment,
+        host: PostgresNodeContext,
         paths: MemberPaths,
         limits: CgroupLimits,
     ) -> PostgresServer {

@@ -1,11 +1,11 @@
 //! Users' sessions, from `pg_stat_activity`.
 
 use async_trait::async_trait;
-use quorate_engines::{EngineError, SessionMonitor, SessionWaitEvent, UserSession};
+use quorate_engines::{EngineError, SessionAdminConnection, SessionWaitEvent, UserSession};
 use tokio_postgres::{Client, Row, Statement};
 
-use crate::admin::CommitWaitMode;
-use crate::error::sql_error;
+use crate::admin_connection::CommitWaitMode;
+use crate::error_conversion::sql_error;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE, RunningPostgres};
 
 const DOING: &str = "read the sessions";
@@ -82,7 +82,7 @@ fn session(row: &Row) -> UserSession {
 }
 
 #[async_trait]
-impl SessionMonitor for PostgresSessionMonitor {
+impl SessionAdminConnection for PostgresSessionMonitor {
     async fn sessions(&self, with_blockers: bool) -> Result<Vec<UserSession>, EngineError> {
         Ok(self
             .client

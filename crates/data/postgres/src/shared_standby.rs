@@ -14,8 +14,8 @@ use crate::backup_stream::open_session;
 use crate::conninfo::UpstreamSettings;
 use crate::running_server::RunningPostgres;
 use crate::status_queries::{ask, get, log_since_checkpoint, position};
-use crate::timelines::{TimelineHistory, history_file};
-use crate::wal::WalReader;
+use crate::wal_record_reader::WalReader;
+use crate::wal_segment_ranges::{TimelineHistory, history_file};
 use crate::{ADMIN_ROLE, server_state};
 
 /// The `recovery_end_command` that pauses a promotion for as long as a marker file is in the member's folder. It runs in the data

@@ -11,10 +11,10 @@ use quorate_engines::smoke_test::{
 use quorate_engines::token_logins::TokenLoginMode;
 use quorate_engines::{CgroupLimits, EngineError, EngineParameterInfo, MemberPaths};
 
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::installations::PostgresInstall;
 use crate::{
-    PostgresConfig, PostgresEnvironment, PostgresServer, PostgresTools, REPLICATION_ROLE,
+    PostgresConfig, PostgresNodeContext, PostgresServer, PostgresTools, REPLICATION_ROLE,
     RunningPostgres, UpstreamSettings, describe_settings,
 };
 
@@ -62,8 +62,8 @@ pub async fn describe_postgres(
         .await
 }
 
-fn postgres_host(bench: &SmokeTestEnvironment, install: &PostgresInstall) -> PostgresEnvironment {
-    PostgresEnvironment {
+fn postgres_host(bench: &SmokeTestEnvironment, install: &PostgresInstall) -> PostgresNodeContext {
+    PostgresNodeContext {
         install: install.clone(),
         account: bench.account.clone(),
         guard: bench.guard.clone(),
@@ -73,7 +73,7 @@ fn postgres_host(bench: &SmokeTestEnvironment, install: &PostgresInstall) -> Pos
 
 async fn start_source(
     bench: &SmokeTestEnvironment,
-    host: &PostgresEnvironment,
+    host: &PostgresNodeContext,
 ) -> Result<RunningPostgres, EngineError> {
     let [folder, _] = bench.members();
     let paths = prepare_postgres(bench, &folder)?;
@@ -85,7 +85,7 @@ async fn start_source(
 
 async fn follow_postgres(
     bench: &SmokeTestEnvironment,
-    host: &PostgresEnvironment,
+    host: &PostgresNodeContext,
     source: &RunningPostgres,
 ) -> Result<(), SmokeTestError> {
     let copy = async {
@@ -144,7 +144,7 @@ fn prepare_postgres(
 }
 
 async fn start(
-    host: &PostgresEnvironment,
+    host: &PostgresNodeContext,
     paths: MemberPaths,
     upstream: Option<UpstreamSettings>,
 ) -> Result<RunningPostgres, EngineError> {

@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use quorate_engines::{
-    ArchivedLogPosition, ChecksumCursor, CutoverOperations, EngineError, EngineExitKind,
-    EngineProcess, LastRelayLogTransaction, NewLogFileRanges, ParameterApplyResult,
-    ServerActivityStats, SessionMonitor, SqlServer, StopMode, TableChecksumPass,
-    TemporaryFileUsage, TransactionLogUsage, UpgradeTool, answers_login,
+    ArchivedLogPosition, CutoverOperations, EngineError, EngineExitKind, EngineProcess,
+    LastRelayLogTransaction, ParameterApplyResult, ServerActivityStats, SessionAdminConnection,
+    SqlServer, StopMode, TableChecksumCursor, TableChecksumPass, TemporaryFileUsage,
+    TransactionLogUsage, UnarchivedLogRanges, UpgradeTool, answers_login,
 };
 
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::sessions::PostgresSessionMonitor;
 use crate::{
     CancelRequestOutcome, PostgresConfig, PostgresUpgrade, RunningPostgres, analyze,
@@ -21,7 +21,7 @@ use crate::{
 
 #[async_trait]
 impl SqlServer for RunningPostgres {
-    async fn monitor_sessions(&self) -> Result<Box<dyn SessionMonitor>, EngineError> {
+    async fn monitor_sessions(&self) -> Result<Box<dyn SessionAdminConnection>, EngineError> {
         Ok(Box::new(PostgresSessionMonitor::open(self).await?))
     }
 
@@ -100,11 +100,11 @@ impl SqlServer for RunningPostgres {
     }
 
     async fn activity(&self) -> Result<ServerActivityStats, EngineError> {
-        super::activity::read(&*self.admin().await?).await
+        super::server_statistics::read(&*self.admin().await?).await
     }
 
     async fn log_usage(&self) -> Result<TransactionLogUsage, EngineError> {
-        super::activity::log_usage(&*self.admin().await?).await
+        super::server_statistics::log_usage(&*self.admin().await?).await
     }
 
     async fn temporary_files(&self) -> Result<TemporaryFileUsage, EngineError> {
@@ -161,7 +161,7 @@ impl SqlServer for RunningPostgres {
 
     async fn checksums(
         &self,
-        from: Option<ChecksumCursor>,
+        from: Option<TableChecksumCursor>,
         deadline: Instant,
     ) -> Result<TableChecksumPass, EngineError> {
         self.checksums(from, deadline).await
@@ -181,7 +181,7 @@ impl SqlServer for RunningPostgres {
         after: &ArchivedLogPosition,
         end: &ArchivedLogPosition,
         bytes_max: u64,
-    ) -> Result<NewLogFileRanges<ArchivedLogPosition>, EngineError> {
+    ) -> Result<UnarchivedLogRanges<ArchivedLogPosition>, EngineError> {
         let (ArchivedLogPosition::Postgres(after), ArchivedLogPosition::Postgres(end)) =
             (after, end)
         else {

@@ -9,9 +9,9 @@
 use quorate_engines::{EngineError, fnv1a};
 use tokio_postgres::Client;
 
-use crate::admin::CommitWaitMode;
+use crate::admin_connection::CommitWaitMode;
 use crate::bootstrap_roles::{identifier, literal, run};
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::running_server::RunningPostgres;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, TOKEN_ROLE, locales};
 

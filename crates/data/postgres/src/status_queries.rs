@@ -6,7 +6,7 @@ use quorate_engines::{EngineError, TimelineId, WalPosition};
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Row};
 
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 
 /// A server's recovery state and WAL positions.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -18,9 +18,9 @@ use tokio::sync::MutexGuard;
 use tokio::task::JoinHandle;
 use tokio_postgres::Client;
 
-use crate::admin::CommitWaitMode;
+use crate::admin_connection::CommitWaitMode;
 use crate::config::PostgresConfig;
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::installations::PostgresVersion;
 use crate::running_server::RunningPostgres;
 use crate::status_queries;

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use quorate_engines::{
-    ChecksumComparison, ChecksumCursor, ChecksumQueryResult, EngineError, TableChecksumPass,
+    ChecksumComparison, ChecksumQueryResult, EngineError, TableChecksumCursor, TableChecksumPass,
 };
 use tokio_postgres::Client;
 
-use crate::admin::CommitWaitMode;
-use crate::error::sql_error;
+use crate::admin_connection::CommitWaitMode;
+use crate::error_conversion::sql_error;
 use crate::running_server::RunningPostgres;
 
 const DOING: &str = "take checksums";
@@ -61,7 +61,7 @@ impl RunningPostgres {
     /// [`EngineError::Sql`].
     pub async fn checksums(
         &self,
-        from: Option<ChecksumCursor>,
+        from: Option<TableChecksumCursor>,
         deadline: Instant,
     ) -> Result<TableChecksumPass, EngineError> {
         let mut sums = TableChecksumPass {
@@ -90,9 +90,9 @@ impl RunningPostgres {
             Some(seen) => seen,
             None => snapshot(&admin).await?,
         };
-        let start_of = |database: &String| ChecksumCursor {
+        let start_of = |database: &String| TableChecksumCursor {
             database: database.clone(),
-            ..ChecksumCursor::default()
+            ..TableChecksumCursor::default()
         };
         let after_all = names.get(readers.len()).map(start_of);
         for reader in readers {
@@ -180,10 +180,10 @@ impl ChecksumSession {
     /// Checksums a database range by range, from a given position. Returns where it stopped, unless it reached the end.
     async fn read(
         &self,
-        from: ChecksumCursor,
+        from: TableChecksumCursor,
         deadline: Instant,
         sums: &mut TableChecksumPass,
-    ) -> Result<Option<ChecksumCursor>, EngineError> {
+    ) -> Result<Option<TableChecksumCursor>, EngineError> {
         let tables = self.client.query(TABLES, &[&from.table]).await;
         for row in tables.map_err(failed())? {
             let table: String = row.get(0);
@@ -193,7 +193,7 @@ impl ChecksumSession {
                 if !sums.parts.is_empty()
                     && (Instant::now() >= deadline || self.is_in_the_way().await?)
                 {
-                    return Ok(Some(ChecksumCursor {
+                    return Ok(Some(TableChecksumCursor {
                         database: self.database.clone(),
                         table,
                         from: Some(first.to_string()),

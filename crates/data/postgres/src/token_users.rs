@@ -12,7 +12,7 @@ use quorate_engines::token_logins::{BEFORE_MEMBER, BEFORE_USER, TokenLoginMode};
 use tokio_postgres::Client;
 
 use crate::TOKEN_ROLE;
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::running_server::RunningPostgres;
 
 /// The lines of `pg_hba.conf`. Members of the token role log in only with a token, and only over TLS, because it is sent in clear

@@ -21,8 +21,8 @@ use crate::conninfo::UpstreamSettings;
 use crate::controldata::ControlData;
 use crate::diverged_wal::files_after_fork;
 use crate::preload_list::preloaded;
-use crate::preload_modules::PreloadModulePaths;
-use crate::server::PostgresEnvironment;
+use crate::preload_module_build::PreloadModulePaths;
+use crate::server::PostgresNodeContext;
 use crate::{ADMIN_ROLE, locales, logical_slots};
 
 /// The locales to try for `initdb`, in order of preference. The first one is ours (`locales`); the others sort by byte. So
@@ -47,7 +47,7 @@ pub enum RewindOutcome {
 /// Runs `initdb`, `pg_basebackup` and `pg_rewind` on one server's folder.
 #[derive(Debug, Clone)]
 pub struct PostgresTools {
-    host: PostgresEnvironment,
+    host: PostgresNodeContext,
     paths: MemberPaths,
     segment_bytes: Option<u64>,
 }
@@ -61,7 +61,7 @@ impl PostgresTools {
     /// Creates the runner of PostgreSQL's tools for the server folder at `paths`. `MemberPaths::prepare` must have created that
     /// folder.
     #[must_use]
-    pub fn new(host: PostgresEnvironment, paths: MemberPaths) -> PostgresTools {
+    pub fn new(host: PostgresNodeContext, paths: MemberPaths) -> PostgresTools {
         PostgresTools {
             host,
             paths,

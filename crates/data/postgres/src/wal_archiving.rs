@@ -10,14 +10,14 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use quorate_engines::{
-    EngineError, NewLogFileRanges, TimelineId, TimelineWalPosition, TransactionLogFileRange,
+    EngineError, TimelineId, TimelineWalPosition, TransactionLogByteRange, UnarchivedLogRanges,
     WalPosition, blocking, millis,
 };
 use quorate_integrity::TimelineWalReader;
 
 use crate::running_server::RunningPostgres;
 use crate::status_queries::{ask, get};
-use crate::timelines::{TimelineHistory, history_file};
+use crate::wal_segment_ranges::{TimelineHistory, history_file};
 
 /// The replication slot that retains unarchived WAL.
 pub const ARCHIVE_SLOT: &str = "quorate_archive";
@@ -105,7 +105,7 @@ impl RunningPostgres {
         after: TimelineWalPosition,
         end: TimelineWalPosition,
         bytes_max: u64,
-    ) -> Result<NewLogFileRanges<TimelineWalPosition>, EngineError> {
+    ) -> Result<UnarchivedLogRanges<TimelineWalPosition>, EngineError> {
         const SEGMENT: &str = "SELECT pg_size_bytes(current_setting('wal_segment_size'))";
         let doing = "look for the log";
         let rows = ask(&*self.admin().await?, doing, SEGMENT, &[]).await?;
@@ -137,7 +137,7 @@ impl RunningPostgres {
                 why: format!("the WAL is damaged or missing at {}", WalPosition(at)),
             });
         }
-        let part = |name: String, at, bytes| TransactionLogFileRange {
+        let part = |name: String, at, bytes| TransactionLogByteRange {
             path: folder.join(&name),
             name,
             at,
@@ -150,7 +150,7 @@ impl RunningPostgres {
             left_at = Some(after.position.0);
         }
         parts.extend(segments.into_iter().map(|s| part(s.file, s.at, s.bytes)));
-        Ok(NewLogFileRanges {
+        Ok(UnarchivedLogRanges {
             parts,
             end,
             left_at,

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use quorate_engines::{EngineError, TimelineId, TimelineWalPosition, WalPosition};
 use quorate_integrity::{
-    BadPage, DroppedFileWalSearch, PageDamageKind, RecoverableLogEnd, TimelineWalReader,
+    DroppedFileWalSearch, FirstBadPage, PageDamageKind, RecoverableLogEnd, TimelineWalReader,
 };
 
 use crate::controldata::ControlData;
-use crate::timelines::{TimelineHistory, history_file, is_whole_history};
-use crate::wal::WalReader;
 use crate::wal_archiving::{LOG_FOLDER, newest_timeline, read_history};
+use crate::wal_record_reader::WalReader;
+use crate::wal_segment_ranges::{TimelineHistory, history_file, is_whole_history};
 
 /// The end that the WAL on the folder's newest timeline claims to have; none if it does not continue the last checkpoint. This is
 /// quick, and verifies no checksum. Blocks.
@@ -114,12 +114,15 @@ fn scan_and_search(
 ///
 /// # Errors
 /// [`EngineError::Io`] if the WAL's folder cannot be listed.
-pub fn damaged_history(data: &Path, control: &ControlData) -> Result<Option<BadPage>, EngineError> {
+pub fn damaged_history(
+    data: &Path,
+    control: &ControlData,
+) -> Result<Option<FirstBadPage>, EngineError> {
     let folder = data.join(LOG_FOLDER);
     let newest = newest_timeline(&folder).map_err(EngineError::io("list the WAL"))?;
     let timeline = newest.max(control.timeline);
     let is_whole = read_history(&folder, timeline).is_ok_and(|it| is_whole_history(&it, timeline));
-    Ok((!is_whole).then(|| BadPage {
+    Ok((!is_whole).then(|| FirstBadPage {
         file: Path::new(LOG_FOLDER).join(history_file(timeline)),
         page: 0,
         fault: PageDamageKind::Lost,

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 use crate::buffered_connection::BufferedConnection;
+use crate::client_login_verification::{ServerLoginCoalescer, ServerLoginOutcome};
 use crate::client_registry::{ClientRegistry, ConnectedClient};
 use crate::config::{EndpointRole, ProxyConfig};
 use crate::host_services::{ClientAuthMethod, HostServices, UserCredentials};
 use crate::pool::{ConnectionLease, Pool, PoolKey, PooledConnection, ServerDrainStatus};
-use crate::server_login::{PendingServerLogins, ServerLoginOutcome};
 use crate::session_error::{Result, SessionError};
 
 /// Timeout for a client's login, and for the proxy's own at a server.
@@ -60,7 +60,7 @@ pub(crate) struct ProxyState<S: ProtocolServerConnection> {
     pub(crate) host: Arc<dyn HostServices>,
     pub(crate) clients: ClientRegistry,
     pub(crate) cache: S::Cache,
-    pub(crate) logins: PendingServerLogins<S::Greeting>,
+    pub(crate) logins: ServerLoginCoalescer<S::Greeting>,
     pub(crate) pools: [Arc<Pool<S>>; 2],
     config: Mutex<Arc<ProxyConfig>>,
 }
@@ -71,7 +71,7 @@ impl<S: ProtocolServerConnection> ProxyState<S> {
             host,
             clients: ClientRegistry::default(),
             cache: S::Cache::default(),
-            logins: PendingServerLogins::new(),
+            logins: ServerLoginCoalescer::new(),
             pools: [Pool::new(), Pool::new()],
             config: Mutex::default(),
         }

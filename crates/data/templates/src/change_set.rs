@@ -9,7 +9,7 @@ use crate::error::{Result, bail};
 use crate::evaluate::{ResourceAttributeValues, is_unknown};
 use crate::json_values::differing;
 use crate::template::{RemovalPolicy, ValidatedTemplate};
-use crate::types::ResourceTypeDefinition;
+use crate::types::ResourceLifecycleDefinition;
 
 /// A CloudFormation stack's resource, in the state of its last deployment.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -75,7 +75,7 @@ impl ResourceChange {
 }
 
 fn replacement(old: &DeployedResource, new: &Value, property: &str) -> ReplacementRequirement {
-    match ResourceTypeDefinition::named(&old.kind) {
+    match ResourceLifecycleDefinition::named(&old.kind) {
         Some(own) if !own.may_replace(property) => ReplacementRequirement::False,
         Some(own) if !is_unknown(&new[property]) && own.replaces(property, old, new) => {
             ReplacementRequirement::True
@@ -115,14 +115,14 @@ pub fn changes(
                 declared.id
             );
         }
-        let own = ResourceTypeDefinition::named(&old.kind);
+        let own = ResourceLifecycleDefinition::named(&old.kind);
         let new = template.preview(&declared.id, &known)?;
         for name in differing(&old.properties, &new) {
             change
                 .properties
                 .insert(name.to_owned(), replacement(old, &new, name));
         }
-        let group = own.and_then(ResourceTypeDefinition::parameter_group_property);
+        let group = own.and_then(ResourceLifecycleDefinition::parameter_group_property);
         if let Some(group) =
             group.filter(|_| declared.depends_on.iter().any(|id| retuned.contains(id)))
         {
@@ -132,7 +132,7 @@ pub fn changes(
                 .entry(group.into())
                 .or_insert(ReplacementRequirement::False);
             retuned.insert(&declared.id);
-        } else if own.is_some_and(ResourceTypeDefinition::is_parameter_group)
+        } else if own.is_some_and(ResourceLifecycleDefinition::is_parameter_group)
             && !change.properties.is_empty()
         {
             retuned.insert(&declared.id);

@@ -24,6 +24,6 @@ pub use error::{Result, TemplateError};
 pub use evaluate::{ExpressionInputs, REF, ResourceAttributeValues, SKIPPED};
 pub use parameters::{bind_parameters, is_hidden};
 pub use parse::{TEMPLATE_BYTES_MAX, parse};
-pub use schedule::DeploymentSchedule;
+pub use schedule::ResourceDeploymentQueue;
 pub use stack_policy::{StackPolicy, StackPolicyUpdateAction};
 pub use template::{DeclaredResource, RemovalPolicy, StackOutput, ValidatedTemplate};

@@ -6,24 +6,24 @@ use serde_json::Value;
 
 use crate::json_values::{fields, items, text};
 use crate::template::DeclaredResource;
-use crate::types::ResourceTypeDefinition;
+use crate::types::ResourceLifecycleDefinition;
 
 /// The most resources of one stack that are deployed at once.
 const RUNNING_MAX: usize = 32;
 
 /// The resources of a deployment that wait, run or have failed.
 #[derive(Debug)]
-pub struct DeploymentSchedule<'t> {
+pub struct ResourceDeploymentQueue<'t> {
     waiting: Vec<(usize, &'t DeclaredResource)>,
     running: Vec<&'t DeclaredResource>,
     unfinished: BTreeSet<&'t String>,
 }
 
-impl<'t> DeploymentSchedule<'t> {
+impl<'t> ResourceDeploymentQueue<'t> {
     /// The schedule of resources that are in the order of their dependencies.
     #[must_use]
-    pub fn new(resources: &'t [DeclaredResource]) -> DeploymentSchedule<'t> {
-        DeploymentSchedule {
+    pub fn new(resources: &'t [DeclaredResource]) -> ResourceDeploymentQueue<'t> {
+        ResourceDeploymentQueue {
             waiting: resources.iter().enumerate().collect(),
             running: Vec::new(),
             unfinished: resources.iter().map(|it| &it.id).collect(),
@@ -64,7 +64,7 @@ impl<'t> DeploymentSchedule<'t> {
 /// take no time gain nothing side by side, and emulators expect them in order.
 pub(crate) fn lane(kind: &str, resource: &Value) -> Option<String> {
     let is_slow = kind == "AWS::CloudFormation::Stack"
-        || ResourceTypeDefinition::named(kind)
+        || ResourceLifecycleDefinition::named(kind)
             .is_some_and(|own| own.holds_data && !own.ready.is_empty());
     let parents = ["DBClusterIdentifier", "SourceDBInstanceIdentifier"];
     let parent = parents
@@ -85,7 +85,7 @@ pub(crate) fn add_dependencies_by_name(
     let mut owners: BTreeMap<String, String> = BTreeMap::new();
     for declared in ordered {
         let mut own = properties[&declared.id].clone();
-        let name = ResourceTypeDefinition::named(&declared.kind)
+        let name = ResourceLifecycleDefinition::named(&declared.kind)
             .map(|it| text(&crate::json_values::take(&mut own, it.name_property())));
         let mut waiting = vec![&own];
         while let Some(value) = waiting.pop() {
@@ -121,7 +121,7 @@ mod tests {
             F: {Type: Other}";
         let document = parse(text).unwrap();
         let template = ValidatedTemplate::new(&document, ExpressionInputs::default()).unwrap();
-        let mut schedule = DeploymentSchedule::new(&template.resources);
+        let mut schedule = ResourceDeploymentQueue::new(&template.resources);
         for expected in ["ADE", "BF", "C", ""] {
             let wave = Vec::from_iter(std::iter::from_fn(|| schedule.start()).map(|it| it.1));
             assert_eq!(

@@ -12,7 +12,7 @@ use crate::evaluate::{
 use crate::json_values::{fields, items, text};
 use crate::parse::check_bounds;
 use crate::schedule::{add_dependencies_by_name, lane};
-use crate::types::ResourceTypeDefinition;
+use crate::types::ResourceLifecycleDefinition;
 
 /// Maximum resources in a template: twice AWS's quota.
 const RESOURCES_MAX: usize = 1_000;
@@ -170,7 +170,7 @@ impl<'a> ValidatedTemplate<'a> {
             let Some(resource) = resources.get_mut(&id) else {
                 bail!("Unresolved resource dependencies [{id}]: its condition is false.")
             };
-            if ResourceTypeDefinition::named(&resource.kind)
+            if ResourceLifecycleDefinition::named(&resource.kind)
                 .is_some_and(|own| !own.has_attribute(&attribute))
             {
                 bail!(
@@ -290,7 +290,7 @@ fn declare(
     }
     let kind = text(&resource["Type"]);
     let properties = properties(evaluator, resource)?;
-    let own = ResourceTypeDefinition::named(&kind);
+    let own = ResourceLifecycleDefinition::named(&kind);
     own.map(|own| own.check(&properties)).transpose()?;
     let mut policy = |name: &str| match serde_json::from_value(evaluator.evaluate(&resource[name])?)
     {

@@ -6,7 +6,7 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::types::{ResourceTypeDefinition, StackResourceIdentifiers};
+use crate::types::{ResourceLifecycleDefinition, StackResourceIdentifiers};
 use crate::*;
 
 const HEAD: &str = "
@@ -123,7 +123,7 @@ fn files_from_windows_are_the_same() {
 /// Plans all API calls that take a resource from its applied settings to the wanted ones. Returns the calls, and the resulting
 /// settings.
 fn walk(
-    own: &ResourceTypeDefinition,
+    own: &ResourceLifecycleDefinition,
     mut applied: Value,
     wanted: &Value,
     is_final: bool,
@@ -153,7 +153,7 @@ fn walk(
 
 #[test]
 fn an_index_a_stream_and_backups_go_only_when_an_update_is_final() {
-    let own = ResourceTypeDefinition::named("AWS::DynamoDB::Table").unwrap();
+    let own = ResourceLifecycleDefinition::named("AWS::DynamoDB::Table").unwrap();
     let applied = json!({ "GlobalSecondaryIndexes": [{ "IndexName": "a" }], "StreamSpecification": {}, "PointInTimeRecoverySpecification": {} });
     let counts = [false, true].map(|is_final| {
         walk(own, applied.clone(), &json!({}), is_final)
@@ -190,7 +190,7 @@ fn rubbish(rng: &mut impl RngExt, depth: u32) -> Value {
 #[test]
 fn the_steps_of_every_type_end_whatever_its_properties() {
     let mut rng = rand::rngs::StdRng::seed_from_u64(1);
-    for (own, names) in ResourceTypeDefinition::all_properties() {
+    for (own, names) in ResourceLifecycleDefinition::all_properties() {
         let names = Vec::from_iter(names);
         let mut updates = 0;
         for _ in 0..300 {

@@ -7,8 +7,8 @@ use crate::extents::Extent;
 use crate::inode::ORPHAN_MODE;
 use crate::metadata::{FsMetadata, SPARE_PAGES};
 use crate::metadata_heap::{MetadataRowId, MetadataRowTag, frame};
+use crate::metadata_row_encoding::{ExtentRow, InodeRow};
 use crate::page_allocator::PageRun;
-use crate::row_formats::{ExtentRow, InodeRow};
 use crate::write_batch::AtomicWriteBatch;
 
 /// Maximum pages freed in one atomic write to the volume.

@@ -7,7 +7,7 @@ use quorate_volume::protocol::Lsn;
 
 use crate::extents::FileExtentMap;
 use crate::metadata_heap::MetadataRowId;
-use crate::row_formats::{INODE_BYTES, InodeRow};
+use crate::metadata_row_encoding::{INODE_BYTES, InodeRow};
 use crate::write_batch::DirEntryName;
 
 /// The root folder's number.

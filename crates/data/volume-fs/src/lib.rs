@@ -23,13 +23,13 @@ mod inode;
 mod load_metadata;
 mod metadata;
 mod metadata_heap;
+mod metadata_row_encoding;
 mod overlay;
 mod overlay_pages;
 mod page_allocator;
 mod page_range_map;
 mod preallocation;
-mod reader;
-mod row_formats;
+mod reader_files;
 pub mod split_writes;
 mod superblock;
 pub mod testing;
@@ -43,4 +43,6 @@ pub use filesystem::{
 pub use inode::{FileAttributes, Ino};
 pub use overlay::CopyOnWriteOverlay;
 pub use overlay_pages::OverlayWriteSequence;
-pub use reader::{FileRedundancyRule, FileSharingRules, ReaderFileSystem, SnapshotSwitchError};
+pub use reader_files::{
+    FileSharingRules, ReaderFileSystem, RedundantWriteRule, SnapshotSwitchError,
+};

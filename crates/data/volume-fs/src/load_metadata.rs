@@ -10,9 +10,9 @@ use crate::extents::Extent;
 use crate::inode::{Inode, ROOT, folder_mode};
 use crate::metadata::FsMetadata;
 use crate::metadata_heap::{MetadataRowId, MetadataRowTag, MetadataSlotAllocator};
+use crate::metadata_row_encoding::{DirEntryRow, ExtentRow, InodeRow};
 use crate::page_allocator::{PageAllocator, PageRun};
-use crate::row_formats::{DirEntryRow, ExtentRow, InodeRow};
-use crate::split_writes::PendingSplitWrites;
+use crate::split_writes::PartlyReceivedWriteCalls;
 use crate::superblock;
 use crate::write_batch::AtomicWriteBatch;
 
@@ -31,7 +31,7 @@ pub(crate) fn empty(pages: &dyn PageDevice, runs: Vec<PageRun>) -> FsMetadata {
         next_ino: ROOT,
         next_cookie: 3,
         dying: Vec::new(),
-        holds: PendingSplitWrites::default(),
+        holds: PartlyReceivedWriteCalls::default(),
         point_owed: false,
         last: Lsn(0),
         failed: None,

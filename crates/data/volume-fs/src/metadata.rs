@@ -11,9 +11,9 @@ use quorate_volume::protocol::Lsn;
 use crate::error::FsError;
 use crate::inode::{FolderEntry, Inode};
 use crate::metadata_heap::{MetadataRowId, MetadataRowTag, MetadataSlotAllocator, frame, slots_of};
+use crate::metadata_row_encoding::{DirEntryRow, INODE_BYTES, InodeRow};
 use crate::page_allocator::{PageAllocator, PageRun};
-use crate::row_formats::{DirEntryRow, INODE_BYTES, InodeRow};
-use crate::split_writes::PendingSplitWrites;
+use crate::split_writes::PartlyReceivedWriteCalls;
 use crate::superblock;
 use crate::write_batch::{AtomicWriteBatch, DirEntryName};
 
@@ -38,7 +38,7 @@ pub(crate) struct FsMetadata {
     pub(crate) next_cookie: u64,
     /// Orphaned inodes, unlinked and not open, whose pages are still to be freed.
     pub(crate) dying: Vec<u64>,
-    pub(crate) holds: PendingSplitWrites,
+    pub(crate) holds: PartlyReceivedWriteCalls,
     /// Whether the file system has written to the volume since its last consistency point.
     pub(crate) point_owed: bool,
     pub(crate) last: Lsn,

@@ -34,7 +34,7 @@ pub(crate) struct OverlayLayers {
     pub(crate) own: OverlayPages,
     pub(crate) bases: Vec<OverlayBaseLayer>,
     /// The location of the database's checkpoint pointer. Set once the reader instance has been promoted, and writes to the volume.
-    pub(crate) checkpoint: Option<CheckpointPointerLocation>,
+    pub(crate) checkpoint: Option<EngineCheckpointLocation>,
 }
 
 pub(crate) struct OverlayBaseLayer {
@@ -44,7 +44,7 @@ pub(crate) struct OverlayBaseLayer {
 
 /// The location of the engine's checkpoint pointer. These bytes must not change until all of the reader's local pages are in the
 /// volume.
-pub(crate) struct CheckpointPointerLocation {
+pub(crate) struct EngineCheckpointLocation {
     pub(crate) page: PageId,
     pub(crate) bytes: Range<usize>,
 }
@@ -161,7 +161,7 @@ impl OverlayLayers {
     }
 
     fn moves_checkpoint(&self, writes: &[PageWrite]) -> Result<bool, PageIoError> {
-        let Some(CheckpointPointerLocation { page, bytes }) = &self.checkpoint else {
+        let Some(EngineCheckpointLocation { page, bytes }) = &self.checkpoint else {
             return Ok(false);
         };
         for write in writes.iter().filter(|write| write.page == *page) {

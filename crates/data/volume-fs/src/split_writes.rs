@@ -22,7 +22,7 @@ pub const HOLD_MS_MAX: u64 = 100;
 pub const CHAIN_MS_MAX: u64 = 20;
 
 #[derive(Debug, Clone, Copy)]
-struct SplitWrite {
+struct KernelSplitWriteCall {
     /// The file offset at which the next piece of this split `write()` call is expected.
     next: u64,
     thread: u32,
@@ -31,13 +31,13 @@ struct SplitWrite {
 
 /// The `write()` calls that the kernel split and has only partly delivered. They delay consistency points in the volume's log.
 #[derive(Debug, Default)]
-pub(crate) struct PendingSplitWrites {
-    open: HashMap<u64, SplitWrite>,
+pub(crate) struct PartlyReceivedWriteCalls {
+    open: HashMap<u64, KernelSplitWriteCall>,
     /// Since when there has continuously been at least one `write()` call that is only partly received.
     since: Option<Instant>,
 }
 
-impl PendingSplitWrites {
+impl PartlyReceivedWriteCalls {
     pub(crate) fn none_open(&self) -> bool {
         self.open.is_empty()
     }
@@ -76,9 +76,9 @@ impl PendingSplitWrites {
             return;
         }
         self.end(ino);
-        if PendingSplitWrites::would_open(from, to, page_bytes) {
+        if PartlyReceivedWriteCalls::would_open(from, to, page_bytes) {
             let ends = now + Duration::from_millis(HOLD_MS_MAX);
-            let hold = SplitWrite {
+            let hold = KernelSplitWriteCall {
                 next: to,
                 thread,
                 ends,
@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn half_a_page_opens_a_hold_and_its_rest_ends_it() {
-        let mut holds = PendingSplitWrites::default();
+        let mut holds = PartlyReceivedWriteCalls::default();
         let now = Instant::now();
         holds.written(5, (PAGE, PAGE + 4096), 1, PAGE, now);
         assert!(!holds.none_open());
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn appends_inside_a_page_and_whole_pages_open_none() {
-        let mut holds = PendingSplitWrites::default();
+        let mut holds = PartlyReceivedWriteCalls::default();
         let now = Instant::now();
         holds.written(5, (100, 200), 1, PAGE, now);
         holds.written(5, (0, 2 * PAGE), 1, PAGE, now);
@@ -147,7 +147,7 @@ mod tests {
 
     #[test]
     fn another_thread_ends_nothing_but_the_same_one_does() {
-        let mut holds = PendingSplitWrites::default();
+        let mut holds = PartlyReceivedWriteCalls::default();
         let now = Instant::now();
         holds.written(5, (0, 100), 1, PAGE, now);
         holds.end_of_thread(2);
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn time_ends_holds_and_old_chains_take_no_more() {
-        let mut holds = PendingSplitWrites::default();
+        let mut holds = PartlyReceivedWriteCalls::default();
         let now = Instant::now();
         holds.written(5, (0, 100), 1, PAGE, now);
         let later = now + Duration::from_millis(CHAIN_MS_MAX + 1);

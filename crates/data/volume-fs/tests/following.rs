@@ -9,8 +9,8 @@ use bytes::Bytes;
 use quorate_volume::{PageDevice, PageIoError};
 use quorate_volume_fs::testing::InMemoryVolume;
 use quorate_volume_fs::{
-    AttributeChanges, CopyOnWriteOverlay, FileOwner, FileRedundancyRule, FileSharingRules,
-    FileSystem, Ino, ReaderFileSystem, SnapshotSwitchError,
+    AttributeChanges, CopyOnWriteOverlay, FileOwner, FileSharingRules, FileSystem, Ino,
+    ReaderFileSystem, RedundantWriteRule, SnapshotSwitchError,
 };
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -18,9 +18,9 @@ use rand_chacha::ChaCha8Rng;
 const PAGE: usize = 4096;
 const SHARING: FileSharingRules = FileSharingRules {
     kind_of: |path| match path {
-        "log" | "log2" => Some(FileRedundancyRule::Log),
-        "table" | "index" => Some(FileRedundancyRule::Versioned),
-        "map" => Some(FileRedundancyRule::Plain),
+        "log" | "log2" => Some(RedundantWriteRule::Log),
+        "table" | "index" => Some(RedundantWriteRule::Versioned),
+        "map" => Some(RedundantWriteRule::Plain),
         _ => None,
     },
     version_of: |page| Some(u64::from(page[0])).filter(|version| *version > 0),

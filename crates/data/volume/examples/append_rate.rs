@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use quorate_volume::protocol::{
-    ChangedByteRange, GroupIndex, Lsn, PageChange, PageId, RecordLogPosition, RedoRecord,
-    SegmentId, VolumeEpoch, VolumeId,
+    ChangedByteRange, GroupIndex, Lsn, PageChange, PageId, RedoRecord, RedoRecordHeader, SegmentId,
+    VolumeEpoch, VolumeId,
 };
 use quorate_volume::store::{SegmentStore, SegmentStoreOptions, StoreLogEntry};
 
@@ -50,7 +50,7 @@ async fn append_and_wait(
     let mut lsn = 0;
     while begin.elapsed().as_secs() < SECONDS {
         lsn += 1;
-        let header = RecordLogPosition {
+        let header = RedoRecordHeader {
             lsn: Lsn(lsn),
             previous: Lsn(lsn - 1),
             epoch: VolumeEpoch(1),

@@ -8,10 +8,10 @@ use tokio::task::JoinSet;
 
 use quorate_region::transport::RpcClient;
 
-use crate::layout::{SegmentNodeAddress, VolumeLayout};
 use crate::protocol::{GroupIndex, Lsn, READ_QUORUM, SegmentId};
+use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
 use crate::segment_rpc::{
-    HOLD, LastRecordRequest, LsnPinScope, PinLsnRequest, STATUS, SegmentStatus, TAIL,
+    HOLD, LastRecordRequest, PinLsnRequest, PinnedDataKind, STATUS, SegmentStatus, TAIL,
 };
 
 /// Longest wait for one segment's answer.
@@ -147,14 +147,15 @@ impl DurableLsnFinder {
     /// Asks every node of the volume to retain the page versions as of the LSN `at`, or to release them if it is none. Waits only
     /// for the nodes in `answering`, so the others may not retain them.
     pub(crate) async fn hold(&self, at: Option<Lsn>, answering: &BTreeSet<SegmentNodeAddress>) {
-        self.hold_and_keep(at, LsnPinScope::Pages, answering).await;
+        self.hold_and_keep(at, PinnedDataKind::Pages, answering)
+            .await;
     }
 
     /// As `hold`, which pins an LSN on every node, but with a choice of retaining pages or also records.
     pub(crate) async fn hold_and_keep(
         &self,
         at: Option<Lsn>,
-        keeps: LsnPinScope,
+        keeps: PinnedDataKind,
         answering: &BTreeSet<SegmentNodeAddress>,
     ) {
         let places = self.layout.groups.values().flat_map(|g| g.places.values());

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use crate::durable_lsn_finder::{CALL_TIMEOUT, DurableLsnFinder, MORE_ANSWERS};
 use crate::protocol::{
-    DurableVolumeState, GroupIndex, Lsn, READ_QUORUM, SealedSegmentReport, find,
+    GroupIndex, Lsn, QuorumDurablePoint, READ_QUORUM, SealedSegmentReport, find,
 };
 use crate::segment_rpc::{SURVEY, SealResponse, SegmentReportRequest};
 
@@ -22,7 +22,7 @@ impl DurableLsnFinder {
     ///
     /// The segments are queried twice, because the highest VDL that they report must have been durable before the queries (see
     /// [`find`]).
-    pub(crate) async fn survey(&self) -> Option<DurableVolumeState> {
+    pub(crate) async fn survey(&self) -> Option<QuorumDurablePoint> {
         let known = highest_vdl(&self.ask().await?);
         let answers = self.ask().await?;
         if highest_vdl(&answers) > known {

@@ -10,9 +10,9 @@ use tokio::time::Instant;
 use quorate_base::NodeId;
 use quorate_region::transport::RpcClient;
 
-use crate::layout::{SegmentNodeAddress, VolumeLayout};
 use crate::page_device::PageIoError;
 use crate::protocol::{GroupIndex, GroupSizes, Lsn, PageId, SegmentId};
+use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
 use crate::segment_rpc::{PageReadRequest, PageReadResponse, READ};
 
 /// How long a segment may take before a second one is asked as well.

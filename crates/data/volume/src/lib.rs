@@ -10,22 +10,24 @@ mod durable_state_survey;
 mod hedged_reads;
 mod host;
 pub mod image;
-mod layout;
 mod page_cache;
 mod page_device;
 mod page_listing;
 pub mod protocol;
 mod read_ahead;
 mod read_view;
-pub mod redo;
+pub mod redo_backup;
+mod segment_placement;
 mod segment_rpc;
 pub mod store;
 mod writer;
 
 pub use host::{CloneOrigin, SegmentHost, SegmentHostError, SegmentInitMode};
-pub use layout::{FORMAT_2, GroupLayout, SegmentNodeAddress, VOLUME_FORMAT, VolumeLayout};
 pub use page_device::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
 pub use read_view::VolumeReadView;
+pub use segment_placement::{
+    FORMAT_2, ProtectionGroupSegments, SegmentNodeAddress, VOLUME_FORMAT, VolumeLayout,
+};
 pub use segment_rpc::{PageIdBatch, SegmentRpcError, SegmentStatus};
 pub use writer::{
     SegmentCopyStatus, VolumeOpenError, VolumeOpenOptions, VolumeStatus, WritableVolume,

@@ -31,7 +31,7 @@ pub(crate) struct CacheHit {
 }
 
 /// The in-memory cache of a volume's pages.
-pub(crate) struct PageCache {
+pub(crate) struct WriterPageCache {
     pages: HashMap<PageId, CachedPage>,
     clock: VecDeque<PageId>,
     pages_max: usize,
@@ -39,9 +39,9 @@ pub(crate) struct PageCache {
     gone: Lsn,
 }
 
-impl PageCache {
-    pub(crate) fn new(pages_max: usize) -> PageCache {
-        PageCache {
+impl WriterPageCache {
+    pub(crate) fn new(pages_max: usize) -> WriterPageCache {
+        WriterPageCache {
             pages: HashMap::new(),
             clock: VecDeque::new(),
             pages_max,
@@ -84,7 +84,7 @@ impl PageCache {
         true
     }
 
-    /// Caches a prefetched page, like [`PageCache::fetched`].
+    /// Caches a prefetched page, like [`WriterPageCache::fetched`].
     pub(crate) fn fetched_ahead(&mut self, page: PageId, bytes: Bytes, at: Lsn) {
         if self.gone <= at && !self.has(page) {
             self.put(page, bytes, Lsn(0), true);
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn pages_above_vdl_stay_and_others_go_when_they_are_not_used() {
-        let mut cache = PageCache::new(2);
+        let mut cache = WriterPageCache::new(2);
         let page = |n: u8| Bytes::from(vec![n]);
         cache.written(PageId(1), page(1), Lsn(10));
         assert!(cache.fetched(PageId(2), page(2), Lsn(9)));
@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn what_was_read_ahead_goes_before_what_was_asked_for() {
-        let mut cache = PageCache::new(2);
+        let mut cache = WriterPageCache::new(2);
         let page = |n: u8| Bytes::from(vec![n]);
         cache.fetched_ahead(PageId(1), page(1), Lsn(9));
         cache.fetched_ahead(PageId(2), page(2), Lsn(9));
@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     fn what_was_read_ahead_is_never_older_than_what_was_written() {
-        let mut cache = PageCache::new(0);
+        let mut cache = WriterPageCache::new(0);
         cache.written(PageId(1), Bytes::from_static(b"new"), Lsn(10));
         cache.fetched_ahead(PageId(1), Bytes::from_static(b"old"), Lsn(9));
         assert_eq!(cache.get(PageId(1)), Some(Bytes::from_static(b"new")));
@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn many_pages_that_were_fetched_at_once_go_at_once() {
-        let mut cache = PageCache::new(10);
+        let mut cache = WriterPageCache::new(10);
         for page in 0..1_000 {
             cache.fetched(PageId(page), Bytes::from_static(b"x"), Lsn(9));
         }
@@ -188,7 +188,7 @@ mod tests {
 
     #[test]
     fn a_page_fetched_before_a_newer_one_was_let_go_is_not_kept() {
-        let mut cache = PageCache::new(0);
+        let mut cache = WriterPageCache::new(0);
         cache.written(PageId(1), Bytes::from_static(b"new"), Lsn(10));
         cache.trim(Lsn(10));
         assert_eq!(cache.get(PageId(1)), None);

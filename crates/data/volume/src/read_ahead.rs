@@ -14,7 +14,7 @@ use std::sync::{Condvar, Mutex, MutexGuard};
 
 use bytes::Bytes;
 
-use crate::page_cache::PageCache;
+use crate::page_cache::WriterPageCache;
 use crate::protocol::{GroupSizes, PageId};
 
 /// Pages in one read-ahead chunk. It matches the contiguous runs that growing files get.
@@ -86,7 +86,7 @@ impl ReadAhead {
         &self,
         pages: &[PageId],
         sizes: GroupSizes,
-        memory: impl Fn(&mut dyn FnMut(&mut PageCache)),
+        memory: impl Fn(&mut dyn FnMut(&mut WriterPageCache)),
     ) -> PageCacheLookupResult<'_> {
         let mut found = vec![None; pages.len()];
         let mut waited = false;

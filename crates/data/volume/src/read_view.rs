@@ -18,12 +18,12 @@ use quorate_region::transport::RpcClient;
 use crate::durable_lsn_finder::DurableLsnFinder;
 use crate::hedged_reads::{HedgedPageReader, PAGES_MAX, PageReadLsns};
 use crate::image::PageIdRanges;
-use crate::layout::VolumeLayout;
-use crate::page_cache::PageCache;
+use crate::page_cache::WriterPageCache;
 use crate::page_device::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite};
 use crate::protocol::{AnnouncedDurablePoint, GroupIndex, Lsn, PageId};
 use crate::read_ahead::ReadAhead;
-use crate::segment_rpc::{LsnPinScope, PageIdBatch};
+use crate::segment_placement::VolumeLayout;
+use crate::segment_rpc::{PageIdBatch, PinnedDataKind};
 
 /// Backoff between attempts to find a durable LSN at which to read the volume.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
@@ -48,7 +48,7 @@ pub struct VolumeReadView {
 
 /// A volume snapshot's read-ahead cache. It never goes stale, because the snapshot's LSN is fixed.
 struct ReadAheadCache {
-    cache: Mutex<PageCache>,
+    cache: Mutex<WriterPageCache>,
     ahead: ReadAhead,
 }
 
@@ -174,7 +174,9 @@ impl VolumeReadView {
     #[must_use]
     pub fn reading_ahead(mut self, cache_bytes: usize) -> VolumeReadView {
         self.memory = Some(ReadAheadCache {
-            cache: Mutex::new(PageCache::new(cache_bytes / self.reading.page_bytes())),
+            cache: Mutex::new(WriterPageCache::new(
+                cache_bytes / self.reading.page_bytes(),
+            )),
             ahead: ReadAhead::default(),
         });
         self
@@ -205,7 +207,7 @@ impl VolumeReadView {
         let places = self.finder.layout.groups.values();
         let places = places.flat_map(|group| group.places.values().cloned());
         self.finder
-            .hold_and_keep(Some(self.at), LsnPinScope::Records, &places.collect())
+            .hold_and_keep(Some(self.at), PinnedDataKind::Records, &places.collect())
             .await;
     }
 
@@ -283,7 +285,7 @@ impl VolumeReadView {
             return self.read_from_segments(pages);
         };
         let cache = || cache.lock().expect("no holder panics");
-        let memory = |with_cache: &mut dyn FnMut(&mut PageCache)| with_cache(&mut cache());
+        let memory = |with_cache: &mut dyn FnMut(&mut WriterPageCache)| with_cache(&mut cache());
         let polled = ahead.poll(pages, self.reading.sizes(), memory);
         let mut found = polled.found;
         let mut wanted: Vec<PageId> = polled.missing.iter().map(|i| pages[*i]).collect();

@@ -163,7 +163,7 @@ pub(crate) type PageCopyResponse = Result<CopiedPages, SegmentRpcError>;
 
 /// The data that segments retain while a reader pins an LSN.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum LsnPinScope {
+pub(crate) enum PinnedDataKind {
     /// Retains the page versions as of the pinned LSN.
     Pages,
     /// Segments retain the page versions at the pinned LSN. They also retain the log records above it, and do not coalesce those
@@ -179,7 +179,7 @@ pub(crate) struct PinLsnRequest {
     /// The LSN whose page versions must be retained; none releases them.
     pub(crate) at: Option<Lsn>,
     /// Whether only page versions are retained, or later log records too.
-    pub(crate) keeps: LsnPinScope,
+    pub(crate) keeps: PinnedDataKind,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -16,7 +16,7 @@ pub trait ConsoleBackend: Send + Sync {
     /// `board`.
     fn act<'a>(
         &'a self,
-        action: OperatorAction,
+        action: FaultOrDrillAction,
         board: &'a LiveState,
     ) -> BoxedFuture<'a, Result<(), String>>;
 
@@ -49,7 +49,7 @@ pub trait ConsoleBackend: Send + Sync {
 /// An operator's action in the console: injecting or ending a fault, or running a drill.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(tag = "on", rename_all = "lowercase", deny_unknown_fields)]
-pub enum OperatorAction {
+pub enum FaultOrDrillAction {
     /// Acts on all nodes of a zone.
     Zone {
         /// The target zone.
@@ -103,13 +103,13 @@ pub struct ResourceCopiesRequest {
     /// `KIND/NAME`, as on the command line.
     pub resource: String,
     /// The tool to run.
-    pub tool: ResourceCopyOperation,
+    pub tool: MemberRepairOperation,
 }
 
 /// A tool for the copies of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum ResourceCopyOperation {
+pub enum MemberRepairOperation {
     /// Lists them.
     List,
     /// Verifies them.

@@ -23,7 +23,7 @@ use quorate_wire::service::AwsService;
 use crate::assets;
 use crate::aws_call::AwsCall;
 use crate::backend::{
-    ConsoleBackend, OperatorAction, ResourceCopiesRequest, ResourceCopyOperation,
+    ConsoleBackend, FaultOrDrillAction, MemberRepairOperation, ResourceCopiesRequest,
     SecurityGroupChangeRequest,
 };
 use crate::error::ConsoleRequestRejection;
@@ -261,7 +261,7 @@ impl Console {
                 // Run the operator's action, such as a fault injection, in its own task, so that a browser's disconnect cannot
                 // interrupt it halfway.
                 let shared = self.0.clone();
-                let action = read::<OperatorAction>(body)?;
+                let action = read::<FaultOrDrillAction>(body)?;
                 self.permit(
                     visit,
                     "InjectFault",
@@ -305,7 +305,7 @@ impl Console {
         request: ResourceCopiesRequest,
     ) -> Result<Response<Bytes>, ConsoleRequestRejection> {
         match request.tool {
-            ResourceCopyOperation::List => {
+            MemberRepairOperation::List => {
                 self.permit(visit, VIEW, AuditCategory::Read, "").await?
             }
             _ => {

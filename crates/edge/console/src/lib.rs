@@ -15,8 +15,8 @@ mod sessions;
 mod tickets;
 
 pub use backend::{
-    ConsoleBackend, LogTail, NodeFaultOperation, OperatorAction, ResourceCopiesRequest,
-    ResourceCopyOperation, SecurityGroupChangeRequest,
+    ConsoleBackend, FaultOrDrillAction, LogTail, MemberRepairOperation, NodeFaultOperation,
+    ResourceCopiesRequest, SecurityGroupChangeRequest,
 };
 pub use console::{Console, ConsoleConfig};
 pub use live_state::LiveState;

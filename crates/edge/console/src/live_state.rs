@@ -14,12 +14,12 @@ use quorate_base::UnixMillis;
 
 /// One keyed value of the console's state, and the server-sent event that carries it.
 #[derive(Debug)]
-struct StateSection {
+struct LiveStateEntry {
     value: Value,
     event: Bytes,
 }
 
-type StateSections = BTreeMap<String, Arc<StateSection>>;
+type StateSections = BTreeMap<String, Arc<LiveStateEntry>>;
 
 /// The latest state that the console shows, shared with all browsers' event streams. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -36,7 +36,7 @@ impl LiveState {
             // Serialized JSON has no line breaks, so a user's text cannot end the server-sent event early.
             let body = serde_json::json!({"key": key, "at": UnixMillis::now(), "value": &value});
             let event = Bytes::from(format!("data: {body}\n\n"));
-            parts.insert(key.to_owned(), Arc::new(StateSection { value, event }));
+            parts.insert(key.to_owned(), Arc::new(LiveStateEntry { value, event }));
             true
         });
     }

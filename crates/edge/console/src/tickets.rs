@@ -8,7 +8,7 @@ use serde_json::json;
 use quorate_wire::call_permissions::{
     AuditCategory, AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
 };
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 use quorate_wire::sigv4::session_token;
 
@@ -61,7 +61,7 @@ impl AwsService for Console {
         Box::pin(std::future::ready(json_answer(StatusCode::OK, &ticket)))
     }
 
-    fn refuse(&self, _: &str, error: &ApiListenerError) -> Response<Bytes> {
+    fn refuse(&self, _: &str, error: &ApiRequestRejection) -> Response<Bytes> {
         let body = json!({"__type": error.code, "message": error.message});
         json_answer(error.status, &body)
     }

@@ -8,10 +8,10 @@
 //! - The rules accept nothing for good. The host's own firewall still decides on all that they let pass.
 
 mod expressions;
-mod firewall;
+mod filter_state;
 mod rules;
 mod syn_mirror;
 mod table;
 
-pub use firewall::{Firewall, PortRule, PortRules};
-pub use syn_mirror::{MIRRORED_TYPE, SynMirror, SynMirroredLink};
+pub use filter_state::{Firewall, PortRule, PortRules};
+pub use syn_mirror::{MIRRORED_TYPE, SynMirrorToPeers, SynMirroredLink};

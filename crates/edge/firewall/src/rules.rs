@@ -25,7 +25,7 @@ use crate::expressions::{
     NETWORK_HEADER, SYN, TCP, TRANSPORT_HEADER, accept, chain, compare, equals, handshake_flags,
     load, mask, meta, octets, other, rule, verdict,
 };
-use crate::firewall::PortRules;
+use crate::filter_state::PortRules;
 
 const INPUT: &str = "input";
 /// Values of `linux/netfilter/nf_tables.h`.

@@ -43,18 +43,18 @@ pub struct SynMirroredLink {
 }
 
 /// Rules that copy SYN packets. They end when this is dropped, but outlive a process that is killed.
-pub struct SynMirror {
+pub struct SynMirrorToPeers {
     table: NftablesTable,
     links: Vec<SynMirroredLink>,
 }
 
-impl SynMirror {
+impl SynMirrorToPeers {
     /// A mirror that replaces the table of an earlier process with the same `name`.
     ///
     /// # Errors
     /// The kernel has no nftables.
-    pub fn new(name: &str) -> io::Result<SynMirror> {
-        Ok(SynMirror {
+    pub fn new(name: &str) -> io::Result<SynMirrorToPeers> {
+        Ok(SynMirrorToPeers {
             table: NftablesTable::open(NetfilterProtoFamily::NetDev, format!("quorate-{name}"))?,
             links: Vec::new(),
         })
@@ -79,7 +79,7 @@ impl SynMirror {
     }
 }
 
-impl Drop for SynMirror {
+impl Drop for SynMirrorToPeers {
     fn drop(&mut self) {
         // A table that stays copies only the packets of clients that still mistake this host for a holder.
         let _ = self.table.delete();

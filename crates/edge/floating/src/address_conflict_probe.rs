@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
-use quorate_network::RegionHostSettings;
+use quorate_network::RegionNetworkSettings;
 use quorate_region::transport::{RpcClient, RpcRouter};
 
-use crate::device::FloatingAddressTunDevice;
 use crate::frames::{self, ReceivedFrame};
 use crate::links::HostLinks;
 use crate::sockets::NeighbourSockets;
 use crate::tenure::{PROBE_EVERY, PROBES};
+use crate::tun_device::FloatingAddressTunDevice;
 
 const METHOD: &str = "addresses.probe";
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -74,7 +74,7 @@ pub(crate) fn route(router: &mut RpcRouter) {
 
 /// Asks the region's nodes which of the addresses are unfit for an endpoint. None if no node can say.
 pub async fn find_occupied(
-    hosts: &RegionHostSettings,
+    hosts: &RegionNetworkSettings,
     caller: &RpcClient,
     addresses: &[IpAddr],
 ) -> Option<BTreeSet<IpAddr>> {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_control::{Catalog, Txn, key_of};
-use quorate_network::{AddressAllocator, ApiAddress, RegionHostSettings};
+use quorate_network::{AddressAllocator, ApiAddress, RegionNetworkSettings};
 
 use crate::address_conflict_probe::probe;
 
@@ -15,7 +15,11 @@ const RETRY_SEARCH: Duration = Duration::from_secs(10);
 
 /// Runs until the future is dropped. Every node that can hold addresses does this, and the first commit wins.
 pub(crate) async fn choose_api_address(catalog: Catalog) {
-    let keys = [RegionHostSettings::keys(), vec![key_of::<ApiAddress>("")]].concat();
+    let keys = [
+        RegionNetworkSettings::keys(),
+        vec![key_of::<ApiAddress>("")],
+    ]
+    .concat();
     let mut changes = catalog.view().watch(&keys);
     loop {
         changes.mark_unchanged();
@@ -35,7 +39,7 @@ async fn choose(
     catalog: &Catalog,
 ) -> Result<Option<Duration>, Box<dyn std::error::Error + Send + Sync>> {
     let view = catalog.view();
-    let mut pool = RegionHostSettings::read(view)?.pool();
+    let mut pool = RegionNetworkSettings::read(view)?.pool();
     if pool.is_empty() || view.read::<ApiAddress>(ApiAddress::ID)?.is_some() {
         return Ok(None);
     }

@@ -11,15 +11,15 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep_until};
 
 use quorate_base::NodeId;
-use quorate_firewall::{SynMirror, SynMirroredLink};
-use quorate_network::{AddressRange, MIRROR_WARNING, RegionHostSettings};
+use quorate_firewall::{SynMirrorToPeers, SynMirroredLink};
+use quorate_network::{AddressRange, MIRROR_WARNING, RegionNetworkSettings};
 use quorate_region::transport::{RpcError, RpcRouter};
 use quorate_steering::all_connections;
 
-use crate::driver::FloatingDriverConfig;
+use crate::driver::FloatingDriverDependencies;
 use crate::frames::MacAddress;
 use crate::links::HostLinks;
-use crate::peer_connections::{ConnectionList, TcpFlow};
+use crate::peer_client_connections::{ConnectionList, TcpFlow};
 use crate::tickle_acks::TickleAckSender;
 
 const METHOD: &str = "addresses.connections";
@@ -30,7 +30,7 @@ type ConnectionLists = BTreeMap<IpAddr, ConnectionList>;
 
 /// A host's answer to another's lists.
 #[derive(Serialize, Deserialize)]
-struct ConnectionListReply {
+struct ConnectionSyncReply {
     /// The connections from before the sender's tenures.
     orphans: BTreeMap<IpAddr, Vec<TcpFlow>>,
     /// The answering host's hardware address on the link of each range.
@@ -41,7 +41,7 @@ pub(crate) fn route(tickler: TickleAckSender, ranges: Vec<AddressRange>, router:
     router.on(METHOD, move |_, lists: ConnectionLists| {
         let note = |(address, list)| (address, tickler.note_list(address, list));
         let orphans = lists.into_iter().map(note).collect();
-        let reply = HostLinks::read().map(|links| ConnectionListReply {
+        let reply = HostLinks::read().map(|links| ConnectionSyncReply {
             orphans,
             macs: links
                 .of_ranges(&ranges)
@@ -53,7 +53,7 @@ pub(crate) fn route(tickler: TickleAckSender, ranges: Vec<AddressRange>, router:
 }
 
 /// Runs until the future is dropped. A host that does not answer holds up no other, and the next list makes up for a lost one.
-pub(crate) async fn inform_peers(config: FloatingDriverConfig, tickler: TickleAckSender) {
+pub(crate) async fn inform_peers(config: FloatingDriverDependencies, tickler: TickleAckSender) {
     let mut peers = ConnectionListSender {
         config,
         tickler,
@@ -66,7 +66,7 @@ pub(crate) async fn inform_peers(config: FloatingDriverConfig, tickler: TickleAc
         .config
         .catalog
         .view()
-        .watch(&RegionHostSettings::keys());
+        .watch(&RegionNetworkSettings::keys());
     loop {
         if let Err(error) = peers.send_lists().await {
             tracing::warn!(%error, "the other hosts get no list of this one's connections");
@@ -84,18 +84,18 @@ pub(crate) async fn inform_peers(config: FloatingDriverConfig, tickler: TickleAc
 }
 
 struct ConnectionListSender {
-    config: FloatingDriverConfig,
+    config: FloatingDriverDependencies,
     tickler: TickleAckSender,
-    calls: JoinSet<(NodeId, Result<ConnectionListReply, RpcError>)>,
+    calls: JoinSet<(NodeId, Result<ConnectionSyncReply, RpcError>)>,
     /// The hardware addresses that each other host has last reported.
     macs: BTreeMap<NodeId, BTreeMap<AddressRange, MacAddress>>,
-    mirror: Option<SynMirror>,
+    mirror: Option<SynMirrorToPeers>,
 }
 
 impl ConnectionListSender {
     async fn send_lists(&mut self) -> io::Result<()> {
         let hosts =
-            RegionHostSettings::read(self.config.catalog.view()).map_err(io::Error::other)?;
+            RegionNetworkSettings::read(self.config.catalog.view()).map_err(io::Error::other)?;
         let others = hosts
             .floating_nodes()
             .filter(|(node, _)| **node != self.config.node);
@@ -114,7 +114,7 @@ impl ConnectionListSender {
         Ok(())
     }
 
-    async fn receive(&mut self, node: NodeId, reply: Result<ConnectionListReply, RpcError>) {
+    async fn receive(&mut self, node: NodeId, reply: Result<ConnectionSyncReply, RpcError>) {
         let reply = match reply {
             Ok(reply) => reply,
             Err(error) => {
@@ -149,7 +149,7 @@ impl ConnectionListSender {
         }
         let mut mirror = match self.mirror.take() {
             Some(mirror) => mirror,
-            None => SynMirror::new(self.config.node.as_str())?,
+            None => SynMirrorToPeers::new(self.config.node.as_str())?,
         };
         let applying =
             spawn_blocking(move || (mirror.apply(links.into_values().collect()), mirror));

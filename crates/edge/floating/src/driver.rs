@@ -1,6 +1,6 @@
 //! The loop that makes this host's addresses follow the catalog and the node's lease.
 
-mod held_addresses;
+mod tenure_execution;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
@@ -20,15 +20,15 @@ use quorate_network::{
 use quorate_region::transport::{RpcClient, RpcRouter};
 use quorate_steering::listening_addresses;
 
-use self::held_addresses::HeldAddresses;
+use self::tenure_execution::HeldAddresses;
 use crate::address_conflict_probe::{self, NO_LINK, lacks_device, lacks_sockets};
 use crate::api_address::choose_api_address;
 use crate::connection_sync;
-use crate::device::FloatingAddressTunDevice;
 use crate::links::HostLinks;
 use crate::readiness::{FloatingAddressPorts, HostServingReadiness};
 use crate::sockets::{FrameSocket, NeighbourSockets};
 use crate::tickle_acks::TickleAckSender;
+use crate::tun_device::FloatingAddressTunDevice;
 
 /// The interval at which links and listeners are read. It also bounds how long a pinned address goes without being prolonged.
 const SURVEY_EVERY: Duration = Duration::from_millis(300);
@@ -37,7 +37,7 @@ const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
 /// The node's parts that the driver works with.
 #[derive(Clone)]
-pub struct FloatingDriverConfig {
+pub struct FloatingDriverDependencies {
     /// This node.
     pub node: NodeId,
     /// The configured floating addresses. The node holds no others, whatever the catalog says.
@@ -60,13 +60,16 @@ pub struct FloatingDriverConfig {
 
 /// Holds the floating addresses that the catalog gives to a node.
 pub struct FloatingAddressDriver {
-    config: FloatingDriverConfig,
+    config: FloatingDriverDependencies,
     tickler: TickleAckSender,
 }
 
 impl FloatingAddressDriver {
     /// Creates the driver, and registers its calls.
-    pub fn new(config: FloatingDriverConfig, router: &mut RpcRouter) -> FloatingAddressDriver {
+    pub fn new(
+        config: FloatingDriverDependencies,
+        router: &mut RpcRouter,
+    ) -> FloatingAddressDriver {
         let tickler = TickleAckSender::default();
         connection_sync::route(tickler.clone(), config.ranges.clone(), router);
         address_conflict_probe::route(router);
@@ -117,7 +120,7 @@ impl FloatingAddressDriver {
 }
 
 struct FloatingDriverState<'a> {
-    config: &'a FloatingDriverConfig,
+    config: &'a FloatingDriverDependencies,
     tickler: &'a TickleAckSender,
     holdings: HeldAddresses<'a>,
     links: HostLinks,

@@ -34,7 +34,7 @@ impl fmt::Display for MacAddress {
 
 /// A machine on the link. Its address is unspecified while it probes for one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Neighbour {
+pub(crate) struct LinkHostAddresses {
     pub(crate) mac: MacAddress,
     pub(crate) address: IpAddr,
 }
@@ -43,9 +43,12 @@ pub(crate) struct Neighbour {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ReceivedFrame {
     /// A neighbour asks who has `target`.
-    Question { from: Neighbour, target: IpAddr },
+    Question {
+        from: LinkHostAddresses,
+        target: IpAddr,
+    },
     /// A neighbour answers or announces that it has its address.
-    Claim(Neighbour),
+    Claim(LinkHostAddresses),
     /// A client opens a TCP connection to another host.
     Syn {
         server: SocketAddr,
@@ -65,7 +68,7 @@ pub(crate) fn parse(bytes: &[u8]) -> Option<ReceivedFrame> {
         (NetSlice::Ipv6(ip), Some(TransportSlice::Icmpv6(message)))
             if ip.header().hop_limit() == ON_LINK =>
         {
-            let from = Neighbour {
+            let from = LinkHostAddresses {
                 mac: MacAddress(ethernet.source),
                 address: ip.header().source_addr().into(),
             };
@@ -97,7 +100,7 @@ fn of_mirrored(packet: SlicedPacket<'_>) -> Option<ReceivedFrame> {
 }
 
 fn of_arp(arp: &ArpEthIpv4Packet) -> ReceivedFrame {
-    let from = Neighbour {
+    let from = LinkHostAddresses {
         mac: MacAddress(arp.sender_mac),
         address: arp.sender_ipv4_addr().into(),
     };
@@ -109,11 +112,11 @@ fn of_arp(arp: &ArpEthIpv4Packet) -> ReceivedFrame {
     }
 }
 
-fn of_discovery(from: Neighbour, message: &Icmpv6Slice<'_>) -> Option<ReceivedFrame> {
+fn of_discovery(from: LinkHostAddresses, message: &Icmpv6Slice<'_>) -> Option<ReceivedFrame> {
     let target = IpAddr::from(*message.payload().first_chunk::<16>()?);
     match message.icmp_type() {
         Icmpv6Type::NeighborSolicitation => Some(ReceivedFrame::Question { from, target }),
-        Icmpv6Type::NeighborAdvertisement(_) => Some(ReceivedFrame::Claim(Neighbour {
+        Icmpv6Type::NeighborAdvertisement(_) => Some(ReceivedFrame::Claim(LinkHostAddresses {
             address: target,
             ..from
         })),
@@ -153,7 +156,7 @@ pub(crate) fn announcement(own: MacAddress, address: IpAddr) -> Vec<u8> {
 }
 
 /// Answers a neighbour's question for `address`.
-pub(crate) fn answer(own: MacAddress, address: IpAddr, to: Neighbour) -> Vec<u8> {
+pub(crate) fn answer(own: MacAddress, address: IpAddr, to: LinkHostAddresses) -> Vec<u8> {
     match (address, to.address) {
         (IpAddr::V4(address), IpAddr::V4(asker)) => {
             arp(ArpOperation::REPLY, (own, address), (to.mac, asker))
@@ -257,7 +260,7 @@ mod tests {
             ("fd00::1:82", "::", "fe80::9"),
         ] {
             let [address, nobody, other] = [address, nobody, other].map(|it| it.parse().unwrap());
-            let own = |address| Neighbour { mac: OWN, address };
+            let own = |address| LinkHostAddresses { mac: OWN, address };
             let question = ReceivedFrame::Question {
                 from: own(nobody),
                 target: address,
@@ -268,7 +271,7 @@ mod tests {
                 Some(ReceivedFrame::Claim(own(address)))
             );
             for asker in [nobody, other] {
-                let to = Neighbour {
+                let to = LinkHostAddresses {
                     mac: MacAddress([2; 6]),
                     address: asker,
                 };

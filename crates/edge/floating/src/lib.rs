@@ -10,15 +10,15 @@
 mod address_conflict_probe;
 mod api_address;
 mod connection_sync;
-mod device;
 mod driver;
 mod frames;
 mod links;
-mod peer_connections;
+mod peer_client_connections;
 mod readiness;
 mod sockets;
 mod tenure;
 mod tickle_acks;
+mod tun_device;
 
 pub use address_conflict_probe::{check_host, find_answering, find_occupied};
-pub use driver::{FloatingAddressDriver, FloatingDriverConfig};
+pub use driver::{FloatingAddressDriver, FloatingDriverDependencies};

@@ -57,7 +57,7 @@ enum TenurePhase {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct AddressTenure {
+pub(crate) struct AddressOwnershipStateMachine {
     phase: TenurePhase,
     due: Instant,
     announced_at: Instant,
@@ -67,10 +67,10 @@ pub(crate) struct AddressTenure {
     has_yielded: bool,
 }
 
-impl AddressTenure {
+impl AddressOwnershipStateMachine {
     /// `is_handed_over` says that the former holder answered at the address until now, so that no probe is needed.
-    pub(crate) fn begin(now: Instant, is_handed_over: bool) -> AddressTenure {
-        AddressTenure {
+    pub(crate) fn begin(now: Instant, is_handed_over: bool) -> AddressOwnershipStateMachine {
+        AddressOwnershipStateMachine {
             phase: TenurePhase::Suspended {
                 is_ours: is_handed_over,
             },
@@ -90,7 +90,7 @@ impl AddressTenure {
         self.is_holding() || self.phase == TenurePhase::Suspended { is_ours: true }
     }
 
-    /// When [`AddressTenure::step`] has something to do, if nothing changes.
+    /// When [`AddressOwnershipStateMachine::step`] has something to do, if nothing changes.
     pub(crate) fn due(&self) -> Option<Instant> {
         (!matches!(self.phase, TenurePhase::Suspended { .. })).then_some(self.due)
     }
@@ -212,12 +212,15 @@ mod tests {
         ..LAPSED
     };
 
-    struct TenureFixture(AddressTenure, Instant);
+    struct TenureFixture(AddressOwnershipStateMachine, Instant);
 
     impl TenureFixture {
         fn new(is_handed_over: bool) -> TenureFixture {
             let now = Instant::now();
-            TenureFixture(AddressTenure::begin(now, is_handed_over), now)
+            TenureFixture(
+                AddressOwnershipStateMachine::begin(now, is_handed_over),
+                now,
+            )
         }
 
         /// The effects of `ms` milliseconds, in which a rival answers each probe if there is one.

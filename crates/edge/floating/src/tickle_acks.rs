@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::connection_sync::list_connections;
 use crate::frames::{self, ReceivedFrame, TickleKind};
-use crate::peer_connections::{ConnectionList, PeerConnectionTable, TcpFlow};
+use crate::peer_client_connections::{ConnectionList, PeerConnectionTable, TcpFlow};
 use crate::sockets::FrameSocket;
 
 /// The first pause between two tickles. It doubles: a client answers two a second at most, and may be cut off for long.

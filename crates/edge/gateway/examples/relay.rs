@@ -3,7 +3,7 @@
 //! both ports.
 
 use quorate_base::Epoch;
-use quorate_control::{Catalog, Endpoint, EndpointProtocol, Txn};
+use quorate_control::{Catalog, Endpoint, RelayedProtocol, Txn};
 use quorate_gateway::relay::{Relay, RelayConfig};
 use tokio_util::sync::CancellationToken;
 
@@ -27,7 +27,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             at: port.into(),
             targets: vec![target],
             epoch: Epoch::FIRST,
-            protocol: EndpointProtocol::Postgres,
+            protocol: RelayedProtocol::Postgres,
             cluster: None,
             draining: Vec::new(),
             direct: false,

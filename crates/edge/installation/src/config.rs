@@ -139,7 +139,7 @@ pub struct InstallationConfig {
     /// How long a node may be down before its replicas of DynamoDB partitions are rebuilt on other nodes.
     pub dynamodb_replace_after_ms: u64,
     /// The replicas that serve DynamoDB's eventual reads.
-    pub(crate) dynamodb_eventual_reads: EventualReadSetting,
+    pub(crate) dynamodb_eventual_reads: EventualReadRouting,
     /// Artificial lag of DynamoDB's followers and GSIs, to test an application against stale reads.
     pub dynamodb_eventual_delay_ms: u64,
     /// How long DynamoDB's streams keep their records.
@@ -212,7 +212,7 @@ pub struct InstallationConfig {
 /// The replicas that serve DynamoDB's eventual reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum EventualReadSetting {
+pub enum EventualReadRouting {
     /// Any replica serves eventual reads, but the leader serves items that were just written through the same gateway.
     Near,
     /// The partition's leader serves eventual reads, as long as it answers.
@@ -258,7 +258,7 @@ impl Default for InstallationConfig {
             dynamodb_split_heat_reads: 48_000,
             dynamodb_split_heat_writes: 16_000,
             dynamodb_replace_after_ms: 300_000,
-            dynamodb_eventual_reads: EventualReadSetting::Near,
+            dynamodb_eventual_reads: EventualReadRouting::Near,
             dynamodb_eventual_delay_ms: 0,
             dynamodb_stream_retention_ms: 86_400_000,
             dynamodb_backup_every_ms: 86_400_000,
@@ -328,12 +328,12 @@ impl InstallationConfig {
     /// The replicas that serve eventual reads. With artificial replica lag, recently written items are not routed to the leader.
     pub fn eventual_reads(&self) -> EventualReadPolicy {
         match self.dynamodb_eventual_reads {
-            EventualReadSetting::Leader => EventualReadPolicy::Leader,
-            EventualReadSetting::Near if self.dynamodb_eventual_delay_ms > 0 => {
+            EventualReadRouting::Leader => EventualReadPolicy::Leader,
+            EventualReadRouting::Near if self.dynamodb_eventual_delay_ms > 0 => {
                 EventualReadPolicy::Any
             }
-            EventualReadSetting::Near if self.is_for_tests => EventualReadPolicy::Fresh,
-            EventualReadSetting::Near => EventualReadPolicy::Near,
+            EventualReadRouting::Near if self.is_for_tests => EventualReadPolicy::Fresh,
+            EventualReadRouting::Near => EventualReadPolicy::Near,
         }
     }
 

@@ -12,7 +12,7 @@ use crate::config::InstallationConfig;
 
 /// The destination of a resource's events or logs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DeliveryDestination {
+pub enum EventOrLogDestination {
     /// An SNS topic, by its ARN.
     Topic(String),
     /// The logs go to CloudWatch Logs.
@@ -38,16 +38,16 @@ impl ConfiguredReceivers {
     }
 
     /// Whether the gateway can deliver to a destination.
-    pub fn reach(&self, destination: &DeliveryDestination) -> bool {
+    pub fn reach(&self, destination: &EventOrLogDestination) -> bool {
         let has =
             |names: &BTreeSet<String>, name: &str| names.contains(name) || names.contains(DEFAULT);
         match destination {
-            DeliveryDestination::Topic(topic) => topic.parse::<Arn>().is_ok_and(|arn| {
+            EventOrLogDestination::Topic(topic) => topic.parse::<Arn>().is_ok_and(|arn| {
                 arn.service == "sns"
                     && (has(&self.webhooks, &arn.resource) || has(&self.forwarded, "sns"))
             }),
-            DeliveryDestination::Logs => has(&self.forwarded, "logs"),
-            DeliveryDestination::Firehose => has(&self.forwarded, "firehose"),
+            EventOrLogDestination::Logs => has(&self.forwarded, "logs"),
+            EventOrLogDestination::Firehose => has(&self.forwarded, "firehose"),
         }
     }
 }
@@ -58,14 +58,15 @@ mod tests {
 
     #[test]
     fn a_destination_is_reached_by_its_own_receiver_or_the_default() {
-        let topic =
-            |name| DeliveryDestination::Topic(format!("arn:aws:sns:us-east-1:123456789012:{name}"));
+        let topic = |name| {
+            EventOrLogDestination::Topic(format!("arn:aws:sns:us-east-1:123456789012:{name}"))
+        };
         let destinations = [
             topic("ops"),
             topic("other"),
-            DeliveryDestination::Topic(String::from("no ARN")),
-            DeliveryDestination::Logs,
-            DeliveryDestination::Firehose,
+            EventOrLogDestination::Topic(String::from("no ARN")),
+            EventOrLogDestination::Logs,
+            EventOrLogDestination::Firehose,
         ];
         for (webhook, forwarded, expected) in [
             (None, None, [false; 5]),

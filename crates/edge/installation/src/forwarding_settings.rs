@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::{AwsSigningCredentials, UserBucketServer};
 use quorate_base::{AccountId, RegionName};
 use quorate_gateway::forward::{
-    AwsCallForwarder, DEFAULT, UpstreamAccessKey, UpstreamEndpoint, parse_url,
+    AwsCallForwarder, DEFAULT, UpstreamAccessKey, UpstreamAwsEndpoint, parse_url,
 };
 use quorate_wire::sigv4::SecretAccessKey;
 
@@ -75,7 +75,7 @@ impl InstallationConfig {
             };
             Ok((
                 service.clone(),
-                UpstreamEndpoint {
+                UpstreamAwsEndpoint {
                     url: to.url_for(service)?,
                     key,
                 },

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, RegionName};
 use quorate_network::AddressRange;
 use quorate_region::{
-    CertificateAuthority, HostJoinSettings, InitialRegionLayout, NodeContactInfo,
-    NodeDirectoryUpdates, ProcessIdentity, ProcessRole, write_secret,
+    CertificateAuthority, HostGatewayAndConfig, InitialRegionLayout, NodeContactInfo,
+    NodeDirectoryRecord, ProcessIdentity, ProcessRole, write_secret,
 };
 
 use crate::config::InstallationConfig;
@@ -96,7 +96,7 @@ pub struct InvitationIssuer<'a> {
     /// The map of the region's nodes.
     pub map: &'a InitialRegionLayout,
     /// The region's record of node addresses and revocations, with the current generation of each node's join token.
-    pub directory: &'a NodeDirectoryUpdates,
+    pub directory: &'a NodeDirectoryRecord,
     /// The path of the configuration file that all hosts share, or of any one host's.
     pub config: Option<&'a Path>,
     /// The floating addresses from the command line, which replace those of the file.
@@ -165,7 +165,7 @@ impl HostInvitation {
     /// Packs a host's join credentials into a token: the node's identity, with the gateway's identity and the configuration
     /// attached. `quorate node` accepts it too.
     pub fn into_token(mut self) -> ProcessIdentity {
-        self.node.host = Some(Box::new(HostJoinSettings {
+        self.node.host = Some(Box::new(HostGatewayAndConfig {
             gateway: self.gateway,
             config: self.config,
         }));
@@ -174,7 +174,7 @@ impl HostInvitation {
 
     /// The identities and configuration in a join token for `quorate host`. None for a token of a lone node or gateway.
     pub fn of_token(mut node: ProcessIdentity) -> Option<HostInvitation> {
-        let HostJoinSettings { gateway, config } = *node.host.take()?;
+        let HostGatewayAndConfig { gateway, config } = *node.host.take()?;
         Some(HostInvitation {
             node,
             gateway,

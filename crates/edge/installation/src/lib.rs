@@ -4,8 +4,8 @@
 //! region.
 
 pub mod access_keys;
+pub mod aws_api_client;
 pub mod ca_bundle;
-pub mod client;
 pub mod config;
 pub mod control_socket_client;
 pub mod data_key;

@@ -8,19 +8,19 @@ use anyhow::ensure;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::RemoteCatalog;
-use quorate_elasticache::network_exposure::CacheNetworkHook;
+use quorate_elasticache::network_exposure::CacheEndpointSource;
 use quorate_network::{
-    AddressRange, EndpointNaming, GatewayNetworkSettings, NetworkStatus, ProcessNetworkSettings,
-    ServicesWithEndpoints,
+    AddressRange, EndpointHostKind, GatewayNetworkSettings, NetworkStatus,
+    PublishedNetworkSettings, ServicesWithEndpoints,
 };
-use quorate_rds::network_exposure::DatabaseNetworkHook;
+use quorate_rds::endpoint_inventory::RdsEndpointSource;
 
 use crate::config::InstallationConfig;
 use crate::config::validation::OWN_ADDRESSES_MAX;
 
 /// The services whose resources have endpoints.
 pub const EXPOSING_SERVICES: ServicesWithEndpoints =
-    ServicesWithEndpoints(&[&DatabaseNetworkHook, &CacheNetworkHook]);
+    ServicesWithEndpoints(&[&RdsEndpointSource, &CacheEndpointSource]);
 
 /// Reads the state of a region's floating addresses and security groups from its catalog's leader.
 pub async fn read_status(remote: &Arc<RemoteCatalog>) -> anyhow::Result<NetworkStatus> {
@@ -78,8 +78,8 @@ impl InstallationConfig {
     }
 
     /// The settings that a node registers. `sources` are the addresses from which it connects to the others.
-    pub fn node_settings(&self, sources: BTreeSet<IpAddr>) -> ProcessNetworkSettings {
-        ProcessNetworkSettings {
+    pub fn node_settings(&self, sources: BTreeSet<IpAddr>) -> PublishedNetworkSettings {
+        PublishedNetworkSettings {
             pool: self.floating_addresses.clone(),
             closes_by_default: self.require_security_groups,
             sources,
@@ -92,7 +92,7 @@ impl InstallationConfig {
         &self,
         sources: BTreeSet<IpAddr>,
         node: Option<NodeId>,
-    ) -> ProcessNetworkSettings {
+    ) -> PublishedNetworkSettings {
         let gateway = GatewayNetworkSettings {
             address: self.endpoint_address,
             own_addresses: self.own_ranges().collect(),
@@ -100,21 +100,21 @@ impl InstallationConfig {
             node,
             written_at: UnixMillis::now(),
         };
-        ProcessNetworkSettings {
+        PublishedNetworkSettings {
             gateway: Some(gateway),
             ..self.node_settings(sources)
         }
     }
 
     /// The kind of host that the API reports for an endpoint without an address of its own.
-    pub fn naming(&self) -> EndpointNaming {
+    pub fn naming(&self) -> EndpointHostKind {
         // `quorate host` lists the hosts' own addresses there, and none of those outlives its host.
         let is_of_one_host =
             |host: &String| host.parse::<IpAddr>().is_ok() && self.endpoint_names.contains(host);
         match &self.endpoint_host {
-            _ if self.delegated_dns_port.is_some() => EndpointNaming::Delegated,
-            Some(host) if !is_of_one_host(host) => EndpointNaming::Operator,
-            _ => EndpointNaming::Address,
+            _ if self.delegated_dns_port.is_some() => EndpointHostKind::Delegated,
+            Some(host) if !is_of_one_host(host) => EndpointHostKind::Operator,
+            _ => EndpointHostKind::Address,
         }
     }
 }

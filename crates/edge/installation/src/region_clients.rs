@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::Context;
 
 use quorate_base::RegionName;
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 use quorate_control::RemoteCatalog;
 use quorate_dynamodb::status_report::TableStatusCollector;
 use quorate_region::transport::RpcClient;
@@ -69,9 +69,9 @@ impl GatewayRegionClients {
 }
 
 /// The voters of a region.
-pub fn voters(map: &InitialRegionLayout) -> Vec<VoterContact> {
+pub fn voters(map: &InitialRegionLayout) -> Vec<VoterNodeAddress> {
     map.voters()
-        .map(|n| VoterContact {
+        .map(|n| VoterNodeAddress {
             node: n.id.clone(),
             address: n.address,
         })

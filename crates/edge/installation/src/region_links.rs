@@ -4,7 +4,7 @@ use anyhow::{Context, ensure};
 
 use quorate_base::RegionName;
 use quorate_control::{CatalogError, CrossRegionCaller, DIRECTORY_ID, RegionLink, Txn};
-use quorate_region::{NodeDirectoryUpdates, ProcessIdentity, ProcessRole};
+use quorate_region::{NodeDirectoryRecord, ProcessIdentity, ProcessRole};
 
 use crate::layout::DataFolder;
 use crate::quorum_retry::retry_until_quorum;
@@ -31,7 +31,7 @@ pub async fn link_all(layout: &DataFolder, regions: &[GatewayRegionClients]) -> 
         let directory = retry_until_quorum(async || {
             to.remote
                 .catalog()
-                .read::<NodeDirectoryUpdates>(DIRECTORY_ID)
+                .read::<NodeDirectoryRecord>(DIRECTORY_ID)
                 .await
         })
         .await?;

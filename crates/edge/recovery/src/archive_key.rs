@@ -27,7 +27,7 @@ const KEY_FILE_BYTES_MAX: u64 = 4_096;
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ArchiveKeysRecord {
     pub(crate) key: EncryptionKey,
-    /// The region's CA and first access key ([`BootstrapSecrets`]), encrypted and hex-encoded.
+    /// The region's CA and first access key ([`FoundingHostSecrets`]), encrypted and hex-encoded.
     office: String,
     /// The region's previous archive keys. Objects may still be encrypted with them.
     #[serde(default)]
@@ -53,16 +53,16 @@ impl ArchiveKeysRecord {
 
 /// The secrets that only a region's founding host has: its CA and its first access key.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct BootstrapSecrets {
+pub(crate) struct FoundingHostSecrets {
     pub(crate) ca: CertificateAuthority,
     pub(crate) credentials: Option<InitialAccessKey>,
 }
 
-impl BootstrapSecrets {
+impl FoundingHostSecrets {
     pub(crate) fn open(
         catalog: &CatalogWorkingCopy,
         key: &EncryptionKey,
-    ) -> anyhow::Result<BootstrapSecrets> {
+    ) -> anyhow::Result<FoundingHostSecrets> {
         let encryption: Option<ArchiveKeysRecord> = catalog.read(ArchiveKeysRecord::ID)?;
         let encrypted = encryption
             .context("the catalog's copy has no certificate authority")?
@@ -88,7 +88,7 @@ pub async fn open_ca(
         encryption.is_some_and(|encryption| encryption.record.key == key.derive(FOR_CATALOG)),
         "it is not this region's key"
     );
-    Ok(BootstrapSecrets::open(&CatalogWorkingCopy::of(catalog.view()), key)?.ca)
+    Ok(FoundingHostSecrets::open(&CatalogWorkingCopy::of(catalog.view()), key)?.ca)
 }
 
 /// Reads a key file.
@@ -105,7 +105,7 @@ pub fn read_key(path: &Path) -> anyhow::Result<EncryptionKey> {
 
 /// Has a region encrypt its catalog backups with the data folder's archive key, which is made if it is missing.
 pub async fn protect(layout: &DataFolder, region: &GatewayRegionClients) -> anyhow::Result<()> {
-    let office = BootstrapSecrets {
+    let office = FoundingHostSecrets {
         ca: load_ca(layout, region.name())?,
         // The first access key may be missing, since only `up` creates one.
         credentials: layout.credentials().ok(),
@@ -205,7 +205,7 @@ mod tests {
     use quorate_control::NodeRecord;
 
     use super::*;
-    use crate::encryption::CatalogArchiveKeys;
+    use crate::backup_encryption::CatalogArchiveKeys;
 
     #[tokio::test]
     async fn objects_get_a_key_only_once_every_node_reads_them() {

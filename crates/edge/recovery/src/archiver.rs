@@ -15,7 +15,7 @@ use anyhow::{bail, ensure};
 use futures_util::future::join_all;
 use tokio::sync::Mutex;
 
-use quorate_archive::{Archive, ArchiveWriterIdentity, ObjectName};
+use quorate_archive::{Archive, ArchiveObjectOwnership, ObjectName};
 use quorate_base::{NodeId, RegionName, Revision};
 use quorate_control::{
     Catalog, CatalogError, CatalogReplica, CatalogWorkingCopy, NodeLeaseHandle, NodeRecord,
@@ -25,12 +25,12 @@ use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_region::ProcessIdentity;
 use quorate_region::transport::RpcRouter;
 
-use crate::archive_mount::{missing_mount, note_mount};
 use crate::catalog_backup::{CatalogBackup, folder_of, name_of};
 use crate::missing_backups;
 use crate::service_hooks::drop_local_tables;
-use crate::stale_voter_check::keep_progress;
+use crate::stale_quorum_prevention::keep_progress;
 use crate::timeline::CatalogTimeline;
+use crate::unmounted_archive_check::{missing_mount, note_mount};
 
 const FLUSH: &str = "recovery.flush";
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -84,7 +84,7 @@ struct CatalogArchiverState {
 
 /// The catalog leader's view of the nodes that write to the archive. After any change in it, backups may be missing.
 #[derive(PartialEq)]
-struct ArchiveWritersSnapshot {
+struct ArchivingNodesView {
     term: u64,
     history: u32,
     /// The revisions of the nodes' catalog records, which change whenever a node restarts.
@@ -103,7 +103,7 @@ impl CatalogArchiver {
         voter: Option<Arc<CatalogReplica>>,
         archive: Archive,
     ) -> Arc<CatalogArchiver> {
-        archive.set_owner(ArchiveWriterIdentity {
+        archive.set_owner(ArchiveObjectOwnership {
             mark: None,
             owns: Err(String::from("the node has just started")),
         });
@@ -139,7 +139,7 @@ impl CatalogArchiver {
     }
 
     async fn audit_regularly(&self, lease: &NodeLeaseHandle) {
-        let mut audited: Option<(ArchiveWritersSnapshot, Instant)> = None;
+        let mut audited: Option<(ArchivingNodesView, Instant)> = None;
         loop {
             tokio::time::sleep(COPY_EVERY).await;
             let Some(writers) = self.writers() else {
@@ -182,12 +182,12 @@ impl CatalogArchiver {
     }
 
     /// The state of the nodes that write to the archive. None unless this node leads the catalog.
-    fn writers(&self) -> Option<ArchiveWritersSnapshot> {
+    fn writers(&self) -> Option<ArchivingNodesView> {
         let sessions = self.voter.as_ref()?.sessions().ok()?;
         let all = || sessions.sessions.iter();
         let with_history =
             all().filter(|session| session.alive && !session.observed.contains_key(LACKS_HISTORY));
-        Some(ArchiveWritersSnapshot {
+        Some(ArchivingNodesView {
             term: sessions.term,
             history: self.seen().ok()?.id,
             starts: all()
@@ -290,7 +290,7 @@ impl CatalogArchiver {
             Ok(()) => Err(String::from("a new history has just begun")),
             Err(error) => Err(format!("{error:#}")),
         };
-        self.archive.set_owner(ArchiveWriterIdentity {
+        self.archive.set_owner(ArchiveObjectOwnership {
             mark: Some(history.id),
             owns,
         });
@@ -354,7 +354,7 @@ impl CatalogArchiver {
         if !is_due {
             return Ok(());
         }
-        self.archive.set_owner(ArchiveWriterIdentity {
+        self.archive.set_owner(ArchiveObjectOwnership {
             mark: Some(history.id),
             owns: Ok(history.owns.clone()),
         });

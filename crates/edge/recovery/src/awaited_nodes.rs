@@ -1,6 +1,6 @@
 //! Holds a restored region's controllers back until its nodes have started.
 
-use quorate_control::{AwaitedNodes, Catalog, NodeRecord, Txn, key_of};
+use quorate_control::{Catalog, NodeRecord, NodesAwaitedAfterRestore, Txn, key_of};
 
 use crate::archiver::CHECK_EVERY;
 
@@ -12,12 +12,15 @@ pub async fn await_nodes(catalog: Catalog) {
             key_of::<NodeRecord>(node),
             key_of::<quorate_rds::model::HostEngineList>(node),
             key_of::<quorate_elasticache::model::HostEngineList>(node),
-            key_of::<quorate_dynamodb::model::NodeDataFolderRecord>(node),
+            key_of::<quorate_dynamodb::model::NodeFolderAndFeatures>(node),
         ];
         keys.iter().all(|key| catalog.view().entry(key).is_some())
     };
     loop {
-        let step = match catalog.read::<AwaitedNodes>(AwaitedNodes::ID).await {
+        let step = match catalog
+            .read::<NodesAwaitedAfterRestore>(NodesAwaitedAfterRestore::ID)
+            .await
+        {
             Ok(None) => return,
             Ok(Some(awaited))
                 if awaited

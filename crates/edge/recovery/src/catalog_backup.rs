@@ -15,7 +15,7 @@ use quorate_cipher::EncryptionKey;
 use quorate_control::{CatalogWorkingCopy, View};
 
 use crate::archive_key::{ArchiveKeysRecord, FOR_CATALOG};
-use crate::service_hooks::{ListedBackup, backups_of, listed};
+use crate::service_hooks::{ListedResourceBackup, backups_of, listed};
 use crate::timeline::CatalogTimeline;
 
 pub(crate) const ROOT: &str = "catalog";
@@ -150,7 +150,7 @@ impl CatalogBackup {
     }
 
     /// Lists the resources' backups that this catalog backup describes.
-    pub fn list(&self) -> anyhow::Result<Vec<ListedBackup>> {
+    pub fn list(&self) -> anyhow::Result<Vec<ListedResourceBackup>> {
         Ok(listed(&self.backups()?)?)
     }
 

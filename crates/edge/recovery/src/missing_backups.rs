@@ -14,8 +14,8 @@ use quorate_control::{
     BackupObjects, Catalog, CatalogError, CatalogWorkingCopy, Record, View, retry,
 };
 
-use crate::backup_objects::probe;
-use crate::service_hooks::{ListedBackup, SERVICES, listed};
+use crate::backup_verify_copy::probe;
+use crate::service_hooks::{ListedResourceBackup, SERVICES, listed};
 
 const DAY_MS: u64 = 86_400_000;
 /// How long a missing backup causes a warning, and how long its record is kept in case its objects return.
@@ -30,11 +30,11 @@ struct MissingBackupRecord {
     since: UnixMillis,
     /// The catalog record of a backup that was hidden because archive objects are missing, kept in case they return. None for an
     /// archived log, which cannot be reinstated.
-    set_aside: Option<WithdrawnBackup>,
+    set_aside: Option<HiddenIncompleteBackup>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct WithdrawnBackup {
+struct HiddenIncompleteBackup {
     key: String,
     json: String,
     sample: Vec<String>,
@@ -70,7 +70,7 @@ pub(crate) async fn find_missing(
     view: &View,
 ) -> anyhow::Result<BTreeSet<String>> {
     let mut missing = BTreeSet::new();
-    for ListedBackup { backup, .. } in listed(&CatalogWorkingCopy::of(view))? {
+    for ListedResourceBackup { backup, .. } in listed(&CatalogWorkingCopy::of(view))? {
         for name in sample(&backup.objects) {
             match archive.owner_tag_of(&name.parse()?).await {
                 Err(ArchiveError::NotFound { .. }) => drop(missing.insert(name.clone())),
@@ -109,18 +109,18 @@ pub(crate) async fn set_aside(
 /// Withdraws one backup, because objects of it are missing or one is damaged.
 pub(crate) fn withdraw(
     draft: &mut CatalogWorkingCopy,
-    listed: &ListedBackup,
+    listed: &ListedResourceBackup,
     missing: &BTreeSet<String>,
     damaged: Option<&str>,
     now: UnixMillis,
 ) -> Result<(), CatalogError> {
-    let ListedBackup {
+    let ListedResourceBackup {
         kind,
         backup,
         service,
     } = listed;
     let set_aside = service.lose(draft, backup, missing, now)?.and_then(|key| {
-        Some(WithdrawnBackup {
+        Some(HiddenIncompleteBackup {
             json: draft.take(&key)?,
             key,
             sample: sample(&backup.objects).into_iter().cloned().collect(),
@@ -157,7 +157,7 @@ pub(crate) async fn put_back(archive: &Archive, catalog: &Catalog) -> Result<(),
 }
 
 impl MissingBackupRecord {
-    async fn returned(&self, archive: &Archive) -> Option<&WithdrawnBackup> {
+    async fn returned(&self, archive: &Archive) -> Option<&HiddenIncompleteBackup> {
         let aside = self.set_aside.as_ref()?;
         if let Some(name) = &aside.damaged {
             archive.verify(&name.parse().ok()?).await.ok()?;

@@ -5,7 +5,7 @@ use std::path::Path;
 use quorate_base::NodeId;
 use quorate_installation::region_setup::make_open_folder;
 use quorate_region::{
-    CachedNodeDirectory, CertificateAuthority, InitialRegionLayout, NodeDirectoryUpdates,
+    CachedNodeDirectory, CertificateAuthority, InitialRegionLayout, NodeDirectoryRecord,
     ProcessIdentity, ProcessRole,
 };
 
@@ -15,7 +15,7 @@ pub(crate) const GAP: u32 = 1_000;
 
 /// Revokes all earlier join tokens of these nodes and of their hosts' gateways.
 pub(crate) fn revoke_tokens<'a>(
-    directory: &mut NodeDirectoryUpdates,
+    directory: &mut NodeDirectoryRecord,
     nodes: impl IntoIterator<Item = &'a NodeId>,
     gap: u32,
 ) {
@@ -37,7 +37,7 @@ pub(crate) fn directory_in(folder: &Path) -> std::io::Result<CachedNodeDirectory
 pub(crate) fn issue(
     ca: &CertificateAuthority,
     map: &InitialRegionLayout,
-    directory: &NodeDirectoryUpdates,
+    directory: &NodeDirectoryRecord,
     role: ProcessRole,
     file: &Path,
 ) -> anyhow::Result<()> {

@@ -13,7 +13,9 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::Archive;
 use quorate_base::{NodeId, RegionName, UnixMillis};
 use quorate_cipher::{Cipher, EncryptionKey};
-use quorate_control::{AwaitedNodes, CatalogWorkingCopy, DIRECTORY_ID, Endpoint, NodeRecord};
+use quorate_control::{
+    CatalogWorkingCopy, DIRECTORY_ID, Endpoint, NodeRecord, NodesAwaitedAfterRestore,
+};
 use quorate_floating::find_answering;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::RootKeys;
@@ -25,12 +27,12 @@ use quorate_installation::region_setup::{
     local_node, make_open_folder, make_own_folder, parse_node, save_map,
 };
 use quorate_network::{ApiAddress, return_foreign_endpoints};
-use quorate_region::{InitialRegionLayout, NodeDirectoryUpdates, ProcessRole, write_secret};
+use quorate_region::{InitialRegionLayout, NodeDirectoryRecord, ProcessRole, write_secret};
 
-use crate::archive_key::BootstrapSecrets;
-use crate::backup_objects::probe;
+use crate::archive_key::FoundingHostSecrets;
+use crate::backup_encryption::keys_of_copies;
+use crate::backup_verify_copy::probe;
 use crate::catalog_backup::{CatalogBackup, choose_histories};
-use crate::encryption::keys_of_copies;
 use crate::node_fencing::{GAP, issue, revoke_tokens};
 use crate::service_hooks::{ExpectedResourceRecovery, expected_outcomes};
 use crate::timeline::CatalogTimeline;
@@ -149,9 +151,9 @@ impl RegionRestoreState {
 struct RegionRestorePlan {
     restoration: RegionRestoreState,
     catalog: CatalogWorkingCopy,
-    office: BootstrapSecrets,
+    office: FoundingHostSecrets,
     map: InitialRegionLayout,
-    directory: NodeDirectoryUpdates,
+    directory: NodeDirectoryRecord,
 }
 
 /// Recreates the regions whose backups the key decrypts, in an empty data folder. The archive is only read.
@@ -256,7 +258,7 @@ impl RegionRestorePlan {
     ) -> anyhow::Result<RegionRestorePlan> {
         let mut catalog = copy.open(&options.key)?;
         let region = copy.region.clone();
-        let mut directory: NodeDirectoryUpdates = catalog.read(DIRECTORY_ID)?.unwrap_or_default();
+        let mut directory: NodeDirectoryRecord = catalog.read(DIRECTORY_ID)?.unwrap_or_default();
         let former = catalog
             .list::<NodeRecord>()?
             .into_iter()
@@ -302,8 +304,8 @@ impl RegionRestorePlan {
             catalog.discard::<NodeRecord>(gone.as_str());
         }
         catalog.put(
-            AwaitedNodes::ID,
-            &AwaitedNodes(directory.nodes.keys().cloned().collect()),
+            NodesAwaitedAfterRestore::ID,
+            &NodesAwaitedAfterRestore(directory.nodes.keys().cloned().collect()),
         );
         let moved_endpoints = reset_endpoints(&mut catalog, options)?;
         let history: Option<CatalogTimeline> = catalog.read(CatalogTimeline::ID)?;
@@ -321,7 +323,7 @@ impl RegionRestorePlan {
                 resources,
                 moved_endpoints,
             },
-            office: BootstrapSecrets::open(&catalog, &options.key)?,
+            office: FoundingHostSecrets::open(&catalog, &options.key)?,
             catalog,
             map,
             directory,
@@ -411,8 +413,9 @@ mod tests {
         let catalog = &plans[0].catalog;
         let history: CatalogTimeline = catalog.read(CatalogTimeline::ID).unwrap().unwrap();
         assert_eq!(history.owns, [Some(history.id)].into());
-        let directory: NodeDirectoryUpdates = catalog.read(DIRECTORY_ID).unwrap().unwrap();
-        let awaited: AwaitedNodes = catalog.read(AwaitedNodes::ID).unwrap().unwrap();
+        let directory: NodeDirectoryRecord = catalog.read(DIRECTORY_ID).unwrap().unwrap();
+        let awaited: NodesAwaitedAfterRestore =
+            catalog.read(NodesAwaitedAfterRestore::ID).unwrap().unwrap();
         assert_eq!(awaited.0.len(), 3);
         for node in awaited.0 {
             let generations = directory.generations(&ProcessRole::Node(node).certificate_name());

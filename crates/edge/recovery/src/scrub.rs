@@ -14,9 +14,9 @@ use quorate_control::{
 };
 use quorate_region::transport::RpcRouter;
 
-use crate::backup_objects::names;
+use crate::backup_verify_copy::names;
 use crate::missing_backups::{change, withdraw};
-use crate::service_hooks::{ListedBackup, listed};
+use crate::service_hooks::{ListedResourceBackup, listed};
 
 /// The RPC method that verifies a resource's backups now. It takes the resource's kind and name, and returns [`ArchiveScrubResult`].
 pub const SCRUB_METHOD: &str = "recovery.scrub";
@@ -70,7 +70,8 @@ impl ArchiveScrubber {
         router.on(SCRUB_METHOD, move |_, (kind, name): (String, String)| {
             let scrub = scrub.clone();
             async move {
-                let is_own = |it: &ListedBackup| it.kind == kind && it.backup.resource == name;
+                let is_own =
+                    |it: &ListedResourceBackup| it.kind == kind && it.backup.resource == name;
                 scrub
                     .pass(is_own, |_| true)
                     .await
@@ -126,7 +127,7 @@ impl ArchiveScrubber {
     /// Reads the due objects of the chosen backups, and those that are known to be damaged.
     async fn pass(
         &self,
-        is_chosen: impl Fn(&ListedBackup) -> bool,
+        is_chosen: impl Fn(&ListedResourceBackup) -> bool,
         is_due: impl Fn(&ObjectName) -> bool,
     ) -> anyhow::Result<ArchiveScrubResult> {
         let known = self.catalog.view().list::<DamagedObject>()?.into_iter();
@@ -158,7 +159,7 @@ impl ArchiveScrubber {
     /// The names of a backup's objects that are damaged or missing, with the reason.
     async fn damage_in(
         &self,
-        listed: &ListedBackup,
+        listed: &ListedResourceBackup,
         is_due: impl Fn(&ObjectName) -> bool,
         intact: &mut BTreeSet<ObjectName>,
     ) -> anyhow::Result<Vec<(String, String)>> {
@@ -204,13 +205,13 @@ impl ArchiveScrubber {
     /// Has a backup's service mend it, once. False if the backup has expired while it was read.
     async fn report(
         &self,
-        listed: &ListedBackup,
+        listed: &ListedResourceBackup,
         name: &str,
         why: &str,
         is_known: bool,
     ) -> Result<bool, CatalogError> {
         let has_it = |draft: &CatalogWorkingCopy| {
-            let is_same = |it: &ListedBackup| {
+            let is_same = |it: &ListedResourceBackup| {
                 let (now, then) = (&it.backup.objects, &listed.backup.objects);
                 let is_named = |names: &[String]| names.iter().any(|it| it == name);
                 now.manifest == then.manifest && is_named(&now.names) == is_named(&then.names)

@@ -3,18 +3,19 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_control::{
-    ArchivedBackup, AwaitedNodes, CatalogError, CatalogWorkingCopy, DrainingNode, Record,
-    RecoveryHooks, RegionLink, ResourceRecoveryPlan, ResourceRestoreStage, RollbackCounter,
+    ArchivedResourceBackup, CatalogError, CatalogWorkingCopy, DiskRollbackCounter, DrainingNode,
+    NodesAwaitedAfterRestore, Record, RecoveryHooks, RegionLink, ResourceRecoveryPlan,
+    ResourceRestoreStage,
 };
 
-use quorate_network::{FloatingAddress, ProcessNetworkSettings};
+use quorate_network::{FloatingAddress, PublishedNetworkSettings};
 
 use crate::archive_key::ArchiveKeysRecord;
 
 pub(crate) type RecoverableService = &'static dyn RecoveryHooks;
 
 pub(crate) const SERVICES: [RecoverableService; 4] = [
-    &quorate_rds::recovery::InstanceDisasterRecovery,
+    &quorate_rds::recovery::InstanceRecoveryHooks,
     &quorate_aurora::recovery::ClusterRecoveryHooks,
     &quorate_dynamodb::recovery::TableRecoveryHooks,
     &quorate_elasticache::recovery::CacheDisasterRecovery,
@@ -23,11 +24,11 @@ pub(crate) const SERVICES: [RecoverableService; 4] = [
 /// Catalog tables that are not backed up, besides those that services list. A restored region must not resume an injected fault,
 /// nor contact the original's linked regions.
 const LOCAL_TABLES: [&str; 17] = [
-    RollbackCounter::TABLE,
-    AwaitedNodes::TABLE,
+    DiskRollbackCounter::TABLE,
+    NodesAwaitedAfterRestore::TABLE,
     DrainingNode::TABLE,
     RegionLink::TABLE,
-    ProcessNetworkSettings::TABLE,
+    PublishedNetworkSettings::TABLE,
     FloatingAddress::TABLE,
     "region/gateway",
     "cloudtrail/event",
@@ -44,12 +45,12 @@ const LOCAL_TABLES: [&str; 17] = [
 
 /// One backup in an archive, with the kind of resource that it belongs to.
 #[derive(Serialize)]
-pub struct ListedBackup {
+pub struct ListedResourceBackup {
     /// The kind of resource that was backed up, as in `instance`.
     pub kind: &'static str,
     /// The backup's name, restorable times and archive objects.
     #[serde(flatten)]
-    pub backup: ArchivedBackup,
+    pub backup: ArchivedResourceBackup,
     #[serde(skip)]
     pub(crate) service: RecoverableService,
 }
@@ -124,11 +125,13 @@ pub(crate) fn backups_of(
 }
 
 /// The backups that a catalog describes.
-pub(crate) fn listed(catalog: &CatalogWorkingCopy) -> Result<Vec<ListedBackup>, CatalogError> {
+pub(crate) fn listed(
+    catalog: &CatalogWorkingCopy,
+) -> Result<Vec<ListedResourceBackup>, CatalogError> {
     let mut all = Vec::new();
     for service in SERVICES {
         let rows = service.archived(catalog)?.into_iter();
-        all.extend(rows.map(|backup| ListedBackup {
+        all.extend(rows.map(|backup| ListedResourceBackup {
             kind: service.kind(),
             backup,
             service,

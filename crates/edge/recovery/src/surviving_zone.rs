@@ -12,13 +12,13 @@ use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_cipher::Cipher;
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 use quorate_control::{CatalogWorkingCopy, DIRECTORY_ID, NodeRecord};
 use quorate_installation::data_key::{RootKeys, unlock_tables};
 use quorate_installation::layout::DataFolder;
 use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_setup::{load_ca, load_map, make_own_folder};
-use quorate_region::{NodeDirectoryUpdates, ProcessIdentity, ProcessRole};
+use quorate_region::{NodeDirectoryRecord, ProcessIdentity, ProcessRole};
 
 use crate::node_fencing::{GAP, directory_in, issue, revoke_tokens};
 use crate::service_hooks::{ExpectedResourceRecovery, expected_outcomes};
@@ -32,10 +32,10 @@ pub struct SurvivingZonePlan {
     layout: DataFolder,
     root_keys: RootKeys,
     zone: ZoneName,
-    survivors: Vec<VoterContact>,
-    directory: NodeDirectoryUpdates,
+    survivors: Vec<VoterNodeAddress>,
+    directory: NodeDirectoryRecord,
     /// The surviving zone's catalog voter, and its copy of the catalog. None if this host does not hold that voter.
-    catalog: Option<(VoterContact, CatalogWorkingCopy)>,
+    catalog: Option<(VoterNodeAddress, CatalogWorkingCopy)>,
     /// The lost nodes, which are fenced permanently.
     pub lost: BTreeSet<NodeId>,
     /// The expected recovery outcome of each resource; empty on a host without the surviving zone's catalog voter.
@@ -54,7 +54,7 @@ impl SurvivingZonePlan {
             root_keys,
             zone: zone.clone(),
             survivors: Vec::new(),
-            directory: NodeDirectoryUpdates::default(),
+            directory: NodeDirectoryRecord::default(),
             catalog: None,
             lost: BTreeSet::new(),
             resources: Vec::new(),
@@ -102,7 +102,7 @@ impl SurvivingZonePlan {
             .map
             .node(&node)
             .context("the identity is another node's")?;
-        let own = VoterContact {
+        let own = VoterNodeAddress {
             node: node.clone(),
             address: info.address,
         };
@@ -136,7 +136,7 @@ impl SurvivingZonePlan {
         Ok(())
     }
 
-    fn learn(&mut self, directory: NodeDirectoryUpdates) {
+    fn learn(&mut self, directory: NodeDirectoryRecord) {
         if directory.version > self.directory.version {
             self.directory = directory;
         }
@@ -151,7 +151,7 @@ impl SurvivingZonePlan {
             let folder = self.layout.node(&own.node);
             directory_in(&folder)?.learn(&self.directory)?;
             // It must not wait for the lost zones, although they were ahead of it.
-            match std::fs::remove_file(folder.join(crate::stale_voter_check::FILE)) {
+            match std::fs::remove_file(folder.join(crate::stale_quorum_prevention::FILE)) {
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                 removed => removed?,
             }

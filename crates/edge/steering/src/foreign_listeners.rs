@@ -9,7 +9,7 @@ use std::sync::Mutex;
 
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
-use crate::sockets;
+use crate::tcp_socket_diag;
 
 /// A cache of each process's socket descriptors, by inode. Scanning all processes takes long, and a zone's failovers need dozens of
 /// listeners at once.
@@ -20,7 +20,7 @@ static SEEN: Mutex<BTreeMap<i32, BTreeMap<u64, i32>>> = Mutex::new(BTreeMap::new
 /// # Errors
 /// When this process may not inspect the socket's process.
 pub fn find_listener(at: SocketAddr) -> io::Result<Option<OwnedFd>> {
-    let Some(inode) = sockets::listener(at)? else {
+    let Some(inode) = tcp_socket_diag::listener(at)? else {
         return Ok(None);
     };
 
@@ -56,7 +56,7 @@ pub fn find_listener(at: SocketAddr) -> io::Result<Option<OwnedFd>> {
         let process = pidfd_open(pid, PidfdFlags::empty())?;
         let socket = pidfd_getfd(&process, descriptor, PidfdGetfdFlags::empty())?;
         // Verify the socket's inode: its owning process may have closed the file descriptor, and reused the number.
-        let is_it = sockets::inode_of(&socket)? == inode;
+        let is_it = tcp_socket_diag::inode_of(&socket)? == inode;
         return Ok(is_it.then_some(socket));
     }
     Ok(None)

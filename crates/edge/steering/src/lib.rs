@@ -13,7 +13,7 @@
 
 mod bpf;
 mod foreign_listeners;
-mod sockets;
+mod tcp_socket_diag;
 
 use std::io::{self, ErrorKind, Read};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -21,8 +21,8 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
 pub use foreign_listeners::find_listener;
-pub use sockets::{
-    LocalTcpSocket, ServerSocketOwner, all_connections, connections, cut, listening_addresses,
+pub use tcp_socket_diag::{
+    LocalTcpSocket, ServerSideSocketOwner, all_connections, connections, cut, listening_addresses,
 };
 
 /// Timeout for each step of the startup self-test, which normally completes at once.

@@ -7,7 +7,9 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-use quorate_steering::{BpfSteeringProgram, ServerSocketOwner, connections, cut, find_listener};
+use quorate_steering::{
+    BpfSteeringProgram, ServerSideSocketOwner, connections, cut, find_listener,
+};
 
 const DEADLINE: Duration = Duration::from_secs(10);
 
@@ -90,7 +92,7 @@ fn a_connection_is_cut_whatever_its_server_does() {
     assert!(
         standing
             .iter()
-            .any(|c| c.owner == ServerSocketOwner::Nobody)
+            .any(|c| c.owner == ServerSideSocketOwner::Nobody)
     );
     for connection in &standing {
         cut(connection).unwrap();

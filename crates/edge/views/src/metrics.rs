@@ -3,11 +3,11 @@
 mod aurora;
 mod backups;
 mod cloudwatch;
-mod disks;
+mod database_availability;
+mod disk_usage_report;
 mod dynamodb;
 mod health;
-mod redundancy_events;
-mod resources;
+mod redundancy_monitor;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -27,8 +27,8 @@ use crate::metrics::health::HealthGaugeSamples;
 use crate::status::{MemberStatusRow, NodeStatus, RegionStatus, region_status};
 
 pub use cloudwatch::record_status;
-pub use disks::{report_disk, report_retired};
-pub use resources::ResourceMemberHealth;
+pub use database_availability::ResourceMemberHealth;
+pub use disk_usage_report::{report_disk, report_retired};
 
 /// The interval at which the metrics page refreshes a region's status from the catalog's leader.
 const REFRESH_EVERY: Duration = Duration::from_secs(5);
@@ -255,7 +255,7 @@ const MEMBER_FAMILIES: [(&str, &str, MemberMetricFn); 5] = [
     (
         "member_in_sync",
         "Whether a standby, a reader or a cache's replica runs and could take over.",
-        |m| resources::is_in_sync(m).map(u64::from),
+        |m| database_availability::is_in_sync(m).map(u64::from),
     ),
     (
         "member_lag_bytes",

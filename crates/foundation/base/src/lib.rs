@@ -5,7 +5,7 @@
 mod arn;
 mod backoff;
 mod boxed_future;
-mod epoch;
+mod epoch_and_revision;
 mod location_names;
 mod maintenance_window;
 mod port_reservation;
@@ -15,7 +15,7 @@ mod time;
 pub use arn::{AccountId, Arn};
 pub use backoff::Backoff;
 pub use boxed_future::BoxedFuture;
-pub use epoch::{Epoch, Revision};
+pub use epoch_and_revision::{Epoch, Revision};
 pub use location_names::{InvalidNameError, NodeId, RegionName, ZoneName};
 pub use maintenance_window::{
     DefaultBackupWindowHour, WindowValidationError, check_windows, daily_window_began,

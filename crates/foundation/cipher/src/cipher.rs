@@ -29,9 +29,9 @@ pub(crate) type CiphertextTrailer = [u8; TRAILER_BYTES];
 ///
 /// Each message has a `context`, such as the key of its row. It is not stored, and the message decrypts only with it.
 #[derive(Clone)]
-pub struct Cipher(Arc<CipherState>);
+pub struct Cipher(Arc<SharedCipherKeys>);
 
-struct CipherState {
+struct SharedCipherKeys {
     key: EncryptionKey,
     first: u128,
     encrypted: AtomicU64,
@@ -42,7 +42,7 @@ impl Cipher {
     /// The cipher of a key.
     #[must_use]
     pub fn new(key: EncryptionKey) -> Cipher {
-        Cipher(Arc::new(CipherState {
+        Cipher(Arc::new(SharedCipherKeys {
             key,
             first: rand::random(),
             encrypted: AtomicU64::new(0),

@@ -12,15 +12,15 @@
 // The large error type is openraft's own, which its traits require.
 #![allow(clippy::result_large_err)]
 
-mod first_election;
 mod host;
 mod lost_log;
 mod memory_state_machine;
 mod offline;
-mod single_group;
+mod post_restart_election;
 mod single_group_log;
-mod single_group_network;
+mod single_group_rpc;
 mod single_group_types;
+mod single_group_voter;
 
 pub use host::{
     CommandResultHandle, DurableStateMachine, GroupId, GroupProgress, HostedGroupHandle,
@@ -30,5 +30,5 @@ pub use host::{
 };
 pub use memory_state_machine::InMemoryStateMachine;
 pub use offline::{bootstrap_group, replay_group};
-pub use single_group::{GroupError, LeadershipStatus, RaftVoterConfig, SingleGroupVoter};
-pub use single_group_types::{ON_ITS_WAY, VoterContact, VoterId, voter_id};
+pub use single_group_types::{ON_ITS_WAY, VoterId, VoterNodeAddress, voter_id};
+pub use single_group_voter::{GroupError, LeadershipStatus, RaftVoterConfig, SingleGroupVoter};

@@ -12,17 +12,17 @@ use openraft::{LeaderId, Membership, RaftLogReader};
 use quorate_cipher::Cipher;
 
 use crate::memory_state_machine::{InMemoryMachineAdapter, InMemoryStateMachine};
-use crate::single_group::GroupError;
 use crate::single_group_log::SingleGroupLogStore;
 use crate::single_group_types::{
-    LogId, SnapshotMeta, StoredMembership, Vote, VoterContact, VoterId,
+    LogId, SnapshotMeta, StoredMembership, Vote, VoterId, VoterNodeAddress,
 };
+use crate::single_group_voter::GroupError;
 
 pub(crate) fn unavailable(e: impl std::fmt::Display) -> GroupError {
     GroupError::Unavailable(e.to_string())
 }
 
-pub(crate) fn membership_of(voters: &[VoterContact]) -> Membership<VoterId, VoterContact> {
+pub(crate) fn membership_of(voters: &[VoterNodeAddress]) -> Membership<VoterId, VoterNodeAddress> {
     let nodes: BTreeMap<_, _> = voters.iter().map(|v| (v.id(), v.clone())).collect();
     Membership::new(vec![nodes.keys().copied().collect()], nodes)
 }
@@ -59,7 +59,7 @@ pub async fn replay_group(
 pub async fn bootstrap_group(
     folder: &Path,
     cipher: &Cipher,
-    voters: &[VoterContact],
+    voters: &[VoterNodeAddress],
     index: u64,
     snapshot: &[u8],
 ) -> Result<(), GroupError> {

@@ -22,14 +22,14 @@ const IDS_PER_ORDINAL: u64 = 100;
 
 /// A Raft voter's node and address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VoterContact {
+pub struct VoterNodeAddress {
     /// The node on which this Raft voter runs.
     pub node: NodeId,
     /// Its node-to-node address.
     pub address: SocketAddr,
 }
 
-impl VoterContact {
+impl VoterNodeAddress {
     /// The voter's Raft id. It is the rank of the zone's letter for a zone's first node, and 100 more for each later node. Logs on
     /// disk contain it, so it never changes for a node.
     #[must_use]
@@ -45,18 +45,18 @@ pub fn voter_id(node: &NodeId) -> VoterId {
     letter + IDS_PER_ORDINAL * (u64::from(node.number()) - 1)
 }
 
-impl Default for VoterContact {
+impl Default for VoterNodeAddress {
     /// Returns a placeholder Raft voter, because openraft requires `Default`. Its address is never contacted.
-    fn default() -> VoterContact {
+    fn default() -> VoterNodeAddress {
         let node = "nowhere-0a-1".parse().expect("a node's name");
-        VoterContact {
+        VoterNodeAddress {
             node,
             address: SocketAddr::from(([127, 0, 0, 1], 0)),
         }
     }
 }
 
-impl fmt::Display for VoterContact {
+impl fmt::Display for VoterNodeAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at {}", self.node, self.address)
     }
@@ -69,7 +69,7 @@ openraft::declare_raft_types!(
         D = Bytes,
         R = Vec<u8>,
         NodeId = VoterId,
-        Node = VoterContact,
+        Node = VoterNodeAddress,
         Entry = openraft::Entry<Types>,
         SnapshotData = Cursor<Vec<u8>>,
 );
@@ -78,8 +78,8 @@ pub(crate) type RaftLogEntry = openraft::Entry<Types>;
 pub(crate) type LogId = openraft::LogId<VoterId>;
 pub(crate) type Vote = openraft::Vote<VoterId>;
 pub(crate) type StorageError = openraft::StorageError<VoterId>;
-pub(crate) type StoredMembership = openraft::StoredMembership<VoterId, VoterContact>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<VoterId, VoterContact>;
+pub(crate) type StoredMembership = openraft::StoredMembership<VoterId, VoterNodeAddress>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<VoterId, VoterNodeAddress>;
 pub(crate) type Raft = openraft::Raft<Types>;
 
 #[cfg(test)]
@@ -91,7 +91,7 @@ mod tests {
         let id = |name: &str| {
             let address = SocketAddr::from(([127, 0, 0, 1], 0));
             let node = name.parse().unwrap();
-            VoterContact { node, address }.id()
+            VoterNodeAddress { node, address }.id()
         };
         assert_eq!(id("us-east-1a-1"), 1);
         assert_eq!(id("us-east-1z-1"), 26);

@@ -3,8 +3,8 @@
 //! Such a step takes a [`DisposalReason`], which says why the copy may go. A copy that goes without the user's wish is retired, and not
 //! deleted. Must not know what the data is.
 
-mod disposal;
+mod disposal_reason;
 mod retired_copies;
 
-pub use disposal::DisposalReason;
+pub use disposal_reason::DisposalReason;
 pub use retired_copies::{CopyOwner, PurgeJustification, RetiredCopy, RetiredCopyStore};

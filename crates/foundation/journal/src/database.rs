@@ -8,7 +8,7 @@ use std::sync::Arc;
 use fjall::DatabaseBuilder;
 
 use crate::damage::{damage_of, damaged, note_damage};
-use crate::fsync::JournalSyncer;
+use crate::fsync::UnsyncedJournalFiles;
 use crate::startup_check::inspect;
 
 /// The number of fjall's background workers. Its first worker does not compact: it puts such a job back, and spins until another
@@ -22,7 +22,7 @@ const WORKERS: usize = 4;
 #[derive(Clone)]
 pub struct SyncedDatabase {
     db: Arc<fjall::Database>,
-    syncs: Arc<JournalSyncer>,
+    syncs: Arc<UnsyncedJournalFiles>,
 }
 
 impl SyncedDatabase {
@@ -51,7 +51,7 @@ impl SyncedDatabase {
             tracing::warn!(%error, why, "the damage of a database cannot be noted");
         }
         let db = Arc::new(opened?);
-        let syncs = Arc::new(JournalSyncer::open(folder, &db)?);
+        let syncs = Arc::new(UnsyncedJournalFiles::open(folder, &db)?);
         crate::scrub::register(folder, &db);
         Ok(SyncedDatabase { db, syncs })
     }

@@ -14,17 +14,17 @@ use std::sync::{Mutex, PoisonError};
 
 use fjall::PersistMode;
 
-use crate::batches::complete_batches;
+use crate::batch_format::complete_batches;
 use crate::damage::note_damage;
+use crate::oldest_needed_journal::UnflushedRowTracker;
 use crate::redirty_pages::rewrite;
 use crate::startup_check::{journal, journals};
 use crate::sync_mark::SyncMarkFile;
 use crate::synced_extent::SyncedExtentRecord;
 use crate::truncation_check::SyncedTailBytes;
-use crate::unflushed_journals::UnflushedRowTracker;
 
 /// Open handles to those journals of one database that may still need an fsync.
-pub(crate) struct JournalSyncer {
+pub(crate) struct UnsyncedJournalFiles {
     folder: PathBuf,
     /// The lock allows one fsync at a time, because a file reports a write failure to only one caller.
     state: Mutex<JournalSyncerState>,
@@ -41,9 +41,9 @@ struct JournalSyncerState {
     has_failed: bool,
 }
 
-impl JournalSyncer {
+impl UnsyncedJournalFiles {
     /// Opens the journals of a database that has just been opened, before anything is written to it.
-    pub(crate) fn open(folder: &Path, db: &fjall::Database) -> io::Result<JournalSyncer> {
+    pub(crate) fn open(folder: &Path, db: &fjall::Database) -> io::Result<UnsyncedJournalFiles> {
         let next = db.seqno();
         let mut open = BTreeMap::new();
         for number in journals(folder)? {
@@ -66,7 +66,7 @@ impl JournalSyncer {
         let extent = state.sync_journals(db, next)?;
         state.follow_tail(&extent, folder)?;
         state.record(&extent)?;
-        Ok(JournalSyncer {
+        Ok(UnsyncedJournalFiles {
             folder: folder.to_owned(),
             state: Mutex::new(state),
         })

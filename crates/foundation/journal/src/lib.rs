@@ -7,20 +7,20 @@
 //! - A torn end that was never synced is cut off when the database is opened. A journal that is damaged below is refused.
 //! - A database with a missing or truncated file is refused. [`damage_in`] tells damage from other failures.
 
-mod batches;
+mod batch_format;
 mod damage;
 mod database;
 pub mod encrypted;
 mod erase;
 mod fsync;
-mod manifest_check;
+mod metadata_file_check;
+mod oldest_needed_journal;
 mod redirty_pages;
 mod scrub;
 mod startup_check;
 mod sync_mark;
 mod synced_extent;
 mod truncation_check;
-mod unflushed_journals;
 
 pub use damage::{damage_in, note_damage};
 pub use database::{SyncedDatabase, free_bytes};

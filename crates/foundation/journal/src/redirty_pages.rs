@@ -8,7 +8,7 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
-use crate::batches::BUFFER_BYTES;
+use crate::batch_format::BUFFER_BYTES;
 
 /// Writes the bytes in `range` again. Nobody else may change them meanwhile; others may append.
 pub(crate) fn rewrite(file: &File, range: Range<u64>) -> io::Result<()> {

@@ -11,7 +11,7 @@ use fjall::{AbstractTree, KeyspaceCreateOptions};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::damage::{damage_in, damage_of, damaged};
-use crate::manifest_check::{check_format, check_manifest, check_meta_keyspace};
+use crate::metadata_file_check::{check_format, check_manifest, check_meta_keyspace};
 use crate::startup_check::check_journals;
 use crate::synced_extent::check_length;
 

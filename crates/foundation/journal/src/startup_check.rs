@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::unistd::{Whence, lseek};
 
-use crate::batches::{BUFFER_BYTES, complete_batches, first_batch_in};
+use crate::batch_format::{BUFFER_BYTES, complete_batches, first_batch_in};
 use crate::damage::damaged;
 use crate::redirty_pages::rewrite;
 use crate::sync_mark::synced_below;

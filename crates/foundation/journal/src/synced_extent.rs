@@ -16,9 +16,9 @@ use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::damage::damaged;
-use crate::manifest_check::{CURRENT, check_manifest};
+use crate::metadata_file_check::{CURRENT, check_manifest};
+use crate::oldest_needed_journal::RequiredJournalFile;
 use crate::startup_check::{journal, journals};
-use crate::unflushed_journals::UnflushedJournal;
 
 const NAME: &str = "extent";
 const MAGIC: [u8; 8] = *b"QEXTENT1";
@@ -30,7 +30,7 @@ pub(crate) struct SyncedExtentRecord {
     pub(crate) keyspaces: u64,
     /// The oldest rotated journal file that crash recovery still needs, because it has unflushed rows. None if only the active
     /// journal is needed; on disk, that is stored as the active journal's number.
-    pub(crate) needed: Option<UnflushedJournal>,
+    pub(crate) needed: Option<RequiredJournalFile>,
 }
 
 impl SyncedExtentRecord {
@@ -51,7 +51,7 @@ impl SyncedExtentRecord {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let needed = self.needed.unwrap_or(UnflushedJournal {
+        let needed = self.needed.unwrap_or(RequiredJournalFile {
             journal: self.journal,
             keyspace: 0,
             version: 0,
@@ -73,7 +73,7 @@ impl SyncedExtentRecord {
 
     fn decode(bytes: &[u8]) -> Option<SyncedExtentRecord> {
         let number = |at: usize| Some(u64::from_le_bytes(*bytes.get(8 * at..)?.first_chunk()?));
-        let needed = UnflushedJournal {
+        let needed = RequiredJournalFile {
             journal: number(5)?,
             keyspace: number(6)?,
             version: number(7)?,
@@ -139,7 +139,7 @@ fn lost_journal(path: &Path) -> io::Error {
 
 /// Whether the keyspace's list of SSTables still has the version in `needed`. If so, nothing was flushed since, and fjall cannot
 /// have deleted the journal that `needed` names.
-fn has_version(folder: &Path, needed: UnflushedJournal) -> io::Result<bool> {
+fn has_version(folder: &Path, needed: RequiredJournalFile) -> io::Result<bool> {
     let current = read_if_there(&folder.join(format!("keyspaces/{}/current", needed.keyspace)))?;
     Ok(current.is_some_and(|current| current.starts_with(&needed.version.to_le_bytes())))
 }

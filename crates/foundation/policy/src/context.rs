@@ -10,7 +10,7 @@ use crate::valueless_keys::MISSING;
 
 /// The source of an IAM condition key's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ConditionKeySource {
+enum ConditionKeyOrigin {
     /// The called service supplies the condition key's values, in [`RequiredPermission::keys`].
     Request,
     /// The condition key's values describe the caller, and are in [`CallerPermissions::keys`].
@@ -35,26 +35,26 @@ enum ConditionKeySource {
 
 /// IAM's global condition keys, grouped by the source of their values. A name that ends with `/` is a prefix.
 #[rustfmt::skip]
-const GLOBAL: &[(ConditionKeySource, &[&str])] = &[
-    (ConditionKeySource::Account, &["PrincipalAccount", "ResourceAccount"]),
-    (ConditionKeySource::CalledVia, &["CalledVia"]),
-    (ConditionKeySource::CalledViaFirst, &["CalledViaFirst"]),
-    (ConditionKeySource::CalledViaLast, &["CalledViaLast"]),
-    (ConditionKeySource::CurrentTime, &["CurrentTime"]),
-    (ConditionKeySource::EpochTime, &["EpochTime"]),
-    (ConditionKeySource::PrincipalArn, &["PrincipalArn"]),
-    (ConditionKeySource::PrincipalIsService, &["PrincipalIsAWSService"]),
-    (ConditionKeySource::PrincipalType, &["PrincipalType"]),
-    (ConditionKeySource::Region, &["RequestedRegion"]),
-    (ConditionKeySource::SecureTransport, &["SecureTransport"]),
-    (ConditionKeySource::Address, &["SourceIp"]),
-    (ConditionKeySource::UserAgent, &["UserAgent"]),
-    (ConditionKeySource::UserId, &["userid"]),
-    (ConditionKeySource::UserName, &["username"]),
-    (ConditionKeySource::ViaService, &["ViaAWSService"]),
-    (ConditionKeySource::Caller, &["MultiFactorAuthPresent", "PrincipalTag/", "SourceIdentity", "TokenIssueTime"]),
+const GLOBAL: &[(ConditionKeyOrigin, &[&str])] = &[
+    (ConditionKeyOrigin::Account, &["PrincipalAccount", "ResourceAccount"]),
+    (ConditionKeyOrigin::CalledVia, &["CalledVia"]),
+    (ConditionKeyOrigin::CalledViaFirst, &["CalledViaFirst"]),
+    (ConditionKeyOrigin::CalledViaLast, &["CalledViaLast"]),
+    (ConditionKeyOrigin::CurrentTime, &["CurrentTime"]),
+    (ConditionKeyOrigin::EpochTime, &["EpochTime"]),
+    (ConditionKeyOrigin::PrincipalArn, &["PrincipalArn"]),
+    (ConditionKeyOrigin::PrincipalIsService, &["PrincipalIsAWSService"]),
+    (ConditionKeyOrigin::PrincipalType, &["PrincipalType"]),
+    (ConditionKeyOrigin::Region, &["RequestedRegion"]),
+    (ConditionKeyOrigin::SecureTransport, &["SecureTransport"]),
+    (ConditionKeyOrigin::Address, &["SourceIp"]),
+    (ConditionKeyOrigin::UserAgent, &["UserAgent"]),
+    (ConditionKeyOrigin::UserId, &["userid"]),
+    (ConditionKeyOrigin::UserName, &["username"]),
+    (ConditionKeyOrigin::ViaService, &["ViaAWSService"]),
+    (ConditionKeyOrigin::Caller, &["MultiFactorAuthPresent", "PrincipalTag/", "SourceIdentity", "TokenIssueTime"]),
     // These have values when a service assumes a role.
-    (ConditionKeySource::Caller, &["PrincipalServiceName", "PrincipalServiceNamesList", "SourceAccount", "SourceArn"]),
+    (ConditionKeyOrigin::Caller, &["PrincipalServiceName", "PrincipalServiceNamesList", "SourceAccount", "SourceArn"]),
 ];
 
 /// A condition key of a policy.
@@ -62,7 +62,7 @@ const GLOBAL: &[(ConditionKeySource, &[&str])] = &[
 pub(crate) struct ParsedConditionKey {
     /// The IAM condition key's name, in lower case.
     name: String,
-    source: ConditionKeySource,
+    source: ConditionKeyOrigin,
     /// Whether it never has a value, other than in a policy simulation.
     is_missing: bool,
 }
@@ -95,18 +95,18 @@ impl ParsedConditionKey {
             .find(|(_, names)| service == "aws" && is_among(names))
         {
             Some((source, _)) => *source,
-            None if name == "kms:calleraccount" => ConditionKeySource::Account,
+            None if name == "kms:calleraccount" => ConditionKeyOrigin::Account,
             None if is_listed && service == "aws" && !rest.contains('/') => {
-                ConditionKeySource::Caller
+                ConditionKeyOrigin::Caller
             }
-            None if is_listed => ConditionKeySource::Request,
+            None if is_listed => ConditionKeyOrigin::Request,
             None if OF_SERVICES
                 .iter()
                 .any(|(own, keys)| *own == service && !is_among(keys)) =>
             {
                 return Err(unknown());
             }
-            None => ConditionKeySource::Request,
+            None => ConditionKeyOrigin::Request,
         };
         Ok(ParsedConditionKey {
             name,
@@ -122,7 +122,7 @@ impl ParsedConditionKey {
 
     /// Whether the called service supplies this IAM condition key's values.
     pub(crate) fn is_of_request(&self) -> bool {
-        self.source == ConditionKeySource::Request
+        self.source == ConditionKeyOrigin::Request
     }
 
     pub(crate) fn depth(&self) -> RequiredContextLevel {
@@ -166,50 +166,50 @@ impl EvaluationContext<'_> {
             circumstances: call,
         } = *self;
         let one: Option<Cow<'_, str>> = match (key.source, &permissions.principal) {
-            (ConditionKeySource::Request, _) => return listed(&need.keys, key),
+            (ConditionKeyOrigin::Request, _) => return listed(&need.keys, key),
             // The caller may itself be a service, such as a stack, that acts for a user.
-            (ConditionKeySource::CalledVia, _) => {
+            (ConditionKeyOrigin::CalledVia, _) => {
                 let mut chain = listed(&permissions.keys, key);
                 chain.extend(need.via.as_ref().map(Cow::from));
                 return chain;
             }
-            (ConditionKeySource::CalledViaFirst, _) => listed(&permissions.keys, key)
+            (ConditionKeyOrigin::CalledViaFirst, _) => listed(&permissions.keys, key)
                 .pop()
                 .or(need.via.as_ref().map(Cow::from)),
-            (ConditionKeySource::CalledViaLast, _) if need.via.is_some() => {
+            (ConditionKeyOrigin::CalledViaLast, _) if need.via.is_some() => {
                 need.via.as_ref().map(Cow::from)
             }
-            (ConditionKeySource::ViaService, _) => listed(&permissions.keys, key)
+            (ConditionKeyOrigin::ViaService, _) => listed(&permissions.keys, key)
                 .pop()
                 .or_else(|| Some(need.via.is_some().to_string().into())),
-            (ConditionKeySource::EpochTime, _) => Some(call.now_s.to_string().into()),
-            (ConditionKeySource::CurrentTime, _) => {
+            (ConditionKeyOrigin::EpochTime, _) => Some(call.now_s.to_string().into()),
+            (ConditionKeyOrigin::CurrentTime, _) => {
                 jiff::Timestamp::from_second(call.now_s.cast_signed())
                     .ok()
                     .map(|at| at.to_string().into())
             }
-            (ConditionKeySource::Region, _) => {
+            (ConditionKeyOrigin::Region, _) => {
                 Some(need.region.as_deref().unwrap_or(call.region).into())
             }
-            (ConditionKeySource::SecureTransport, _) => {
+            (ConditionKeyOrigin::SecureTransport, _) => {
                 Some((call.is_secure || need.via.is_some()).to_string().into())
             }
-            (ConditionKeySource::Address, _) => {
+            (ConditionKeyOrigin::Address, _) => {
                 call.source.map(|ip| ip.to_canonical().to_string().into())
             }
-            (ConditionKeySource::UserAgent, _) => call.user_agent.map(Cow::from),
-            (ConditionKeySource::Account, _) => Some(Cow::from(&permissions.account)),
-            (ConditionKeySource::PrincipalArn, Principal::Role(text))
-            | (ConditionKeySource::UserName, Principal::User(text)) => Some(text.into()),
-            (ConditionKeySource::PrincipalArn, _) => Some(Cow::from(&permissions.arn)),
-            (ConditionKeySource::PrincipalType, Principal::Role(_)) => Some("AssumedRole".into()),
-            (ConditionKeySource::PrincipalType, _) => Some("User".into()),
-            (ConditionKeySource::PrincipalIsService, _) => Some("false".into()),
-            (ConditionKeySource::UserId, _) => Some(Cow::from(&permissions.id)),
+            (ConditionKeyOrigin::UserAgent, _) => call.user_agent.map(Cow::from),
+            (ConditionKeyOrigin::Account, _) => Some(Cow::from(&permissions.account)),
+            (ConditionKeyOrigin::PrincipalArn, Principal::Role(text))
+            | (ConditionKeyOrigin::UserName, Principal::User(text)) => Some(text.into()),
+            (ConditionKeyOrigin::PrincipalArn, _) => Some(Cow::from(&permissions.arn)),
+            (ConditionKeyOrigin::PrincipalType, Principal::Role(_)) => Some("AssumedRole".into()),
+            (ConditionKeyOrigin::PrincipalType, _) => Some("User".into()),
+            (ConditionKeyOrigin::PrincipalIsService, _) => Some("false".into()),
+            (ConditionKeyOrigin::UserId, _) => Some(Cow::from(&permissions.id)),
             (
-                ConditionKeySource::Caller
-                | ConditionKeySource::CalledViaLast
-                | ConditionKeySource::UserName,
+                ConditionKeyOrigin::Caller
+                | ConditionKeyOrigin::CalledViaLast
+                | ConditionKeyOrigin::UserName,
                 _,
             ) => {
                 return listed(&permissions.keys, key);

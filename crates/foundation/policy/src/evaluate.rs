@@ -6,9 +6,7 @@ use crate::denial::{DenyingPolicyKind, PermissionDenial};
 use crate::document::{NegatableElement, Policy, PolicyDocumentKind, Statement};
 use crate::evaluation_inputs::{CallerPermissions, GlobalConditionContext, NamedPolicy, Principal};
 use crate::pattern::{WildcardPattern, glob, overlaps, wildcards};
-use crate::required_permission::{
-    ExplicitAllowRequirement, RequiredPermission, UnknownContextParts,
-};
+use crate::required_permission::{CallerAllowRequirement, RequiredPermission, UnknownContextParts};
 
 /// Actions that need no permission. At AWS no policy can deny them.
 const FREE: [&str; 2] = ["sts:GetCallerIdentity", "sts:GetSessionToken"];
@@ -61,7 +59,7 @@ impl CallerPermissions {
         }
         let lacking = match grant {
             PrincipalMatch::Caller => return Ok(()),
-            _ if need.demand != ExplicitAllowRequirement::Allow => return Ok(()),
+            _ if need.demand != CallerAllowRequirement::Allow => return Ok(()),
             PrincipalMatch::None | PrincipalMatch::Account if !by_identity => {
                 DenyingPolicyKind::Identity
             }
@@ -83,11 +81,11 @@ impl CallerPermissions {
     ) -> Result<(), PermissionDenial> {
         let is_spared = |action: &str| {
             let mut sufficient = needs.iter().filter(|it| {
-                it.demand == ExplicitAllowRequirement::Sufficient && it.action == action
+                it.demand == CallerAllowRequirement::Sufficient && it.action == action
             });
             sufficient.any(|it| {
                 self.evaluate(
-                    &it.clone().demanding(ExplicitAllowRequirement::Allow),
+                    &it.clone().demanding(CallerAllowRequirement::Allow),
                     circumstances,
                 )
                 .is_ok()

@@ -24,7 +24,7 @@ pub(crate) enum UnknownContextParts {
 /// Whether a permission needs an explicit Allow in the caller's policies. A Deny always refuses, and so does a key policy that
 /// omits the caller.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ExplicitAllowRequirement {
+pub enum CallerAllowRequirement {
     /// An explicit Allow is required.
     #[default]
     Allow,
@@ -94,7 +94,7 @@ pub struct RequiredPermission {
     /// The resource's own policy.
     pub policy: Option<Arc<Policy>>,
     /// Whether the permission needs an explicit Allow.
-    pub demand: ExplicitAllowRequirement,
+    pub demand: CallerAllowRequirement,
     /// The context, such as the resource's tags and policy, that must still be fetched before this permission is evaluated.
     pub lookup: Option<OwnerDataToFetch>,
     /// Whether `resource` is a prefix that ends in `*` and stands for many objects. The service then checks each object against a
@@ -179,7 +179,7 @@ impl RequiredPermission {
 
     /// Sets whether the permission needs an explicit Allow.
     #[must_use]
-    pub fn demanding(self, demand: ExplicitAllowRequirement) -> RequiredPermission {
+    pub fn demanding(self, demand: CallerAllowRequirement) -> RequiredPermission {
         RequiredPermission { demand, ..self }
     }
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::condition_keys;
 use crate::pattern::{glob, wildcards};
 use crate::{
-    CallerPermissions, ExplicitAllowRequirement, GlobalConditionContext, NamedPolicy, Policy,
+    CallerAllowRequirement, CallerPermissions, GlobalConditionContext, NamedPolicy, Policy,
     PolicyDocumentKind, Principal, RequiredPermission,
 };
 
@@ -242,7 +242,7 @@ fn a_scope_decides_each_object_below_a_prefix() {
 #[test]
 fn a_step_without_an_allow_still_meets_denies_and_key_policies() {
     let step = RequiredPermission::new("kms:Decrypt", "*")
-        .demanding(ExplicitAllowRequirement::AllowIfStrict);
+        .demanding(CallerAllowRequirement::AllowIfStrict);
     assert!(allows(&session(&[]), &step));
     assert!(!allows(&session(&[json!({"Effect": "Deny"})]), &step));
     let (_, of_another) = policy(
@@ -300,7 +300,7 @@ fn a_sufficient_resource_spares_an_allow_of_its_action_but_no_deny() {
     let needs = [
         RequiredPermission::new("rds:Describe", usual),
         RequiredPermission::new("rds:Describe", other)
-            .demanding(ExplicitAllowRequirement::Sufficient),
+            .demanding(CallerAllowRequirement::Sufficient),
     ];
     let deny = |resource| json!({"Effect": "Deny", "Resource": resource});
     for (statements, holds) in [

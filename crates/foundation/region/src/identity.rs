@@ -16,8 +16,8 @@ use quorate_base::{NodeId, RegionName};
 
 use crate::ca::{CaError, CertificateAuthority};
 use crate::engine_tls::EngineCertificateIssuer;
+use crate::initial_layout::InitialRegionLayout;
 use crate::node_directory::generation_name;
-use crate::region_map::InitialRegionLayout;
 use crate::secret_file::write_secret;
 
 /// First characters of a join token: what it is, and the version of what follows.
@@ -73,12 +73,12 @@ pub struct ProcessIdentity {
     pub generation: u32,
     /// The identity of the host's gateway and the host's configuration, if this comes from a join token that sets up a whole host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub host: Option<Box<HostJoinSettings>>,
+    pub host: Option<Box<HostGatewayAndConfig>>,
 }
 
 /// The parts that a host needs beside its node's identity.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct HostJoinSettings {
+pub struct HostGatewayAndConfig {
     /// The identity of the host's gateway.
     pub gateway: ProcessIdentity,
     /// The text of the host's configuration file.

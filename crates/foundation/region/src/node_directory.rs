@@ -34,7 +34,7 @@ pub struct JoinTokenGenerations {
 
 /// A region's record of the node address changes and certificate revocations since its join tokens were issued.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeDirectoryUpdates {
+pub struct NodeDirectoryRecord {
     /// Incremented by each change of the node addresses or certificate revocations.
     pub version: u64,
     /// The nodes' RPC addresses. An unlisted node is at the address that it had when the join token was issued.
@@ -44,7 +44,7 @@ pub struct NodeDirectoryUpdates {
     pub processes: BTreeMap<String, JoinTokenGenerations>,
 }
 
-impl NodeDirectoryUpdates {
+impl NodeDirectoryRecord {
     /// The newest issued and the oldest accepted generation of a process's join token.
     #[must_use]
     pub fn generations(&self, process: &str) -> JoinTokenGenerations {
@@ -89,7 +89,7 @@ fn holder(certificate: &CertificateDer<'_>) -> Option<(String, u32)> {
 /// One process's cached copy of the directory of node addresses and revocations. Cheap to clone.
 #[derive(Clone)]
 pub struct CachedNodeDirectory {
-    known: Arc<watch::Sender<NodeDirectoryUpdates>>,
+    known: Arc<watch::Sender<NodeDirectoryRecord>>,
     file: Arc<Mutex<Option<PathBuf>>>,
 }
 
@@ -124,7 +124,7 @@ impl CachedNodeDirectory {
     ///
     /// # Errors
     /// When it cannot be written to its file.
-    pub fn learn(&self, directory: &NodeDirectoryUpdates) -> std::io::Result<()> {
+    pub fn learn(&self, directory: &NodeDirectoryRecord) -> std::io::Result<()> {
         let file = self.file.lock().expect("no holder panics");
         if !self.take_over(directory.clone()) {
             return Ok(());
@@ -135,13 +135,13 @@ impl CachedNodeDirectory {
         // Overwrite the saved addresses and revocations only if they are older: another process may have saved a newer version
         // meanwhile.
         replace_secret(file, &serde_json::to_vec(directory)?, |present| {
-            serde_json::from_slice(present).map_or(true, |kept: NodeDirectoryUpdates| {
+            serde_json::from_slice(present).map_or(true, |kept: NodeDirectoryRecord| {
                 directory.version > kept.version
             })
         })
     }
 
-    fn take_over(&self, directory: NodeDirectoryUpdates) -> bool {
+    fn take_over(&self, directory: NodeDirectoryRecord) -> bool {
         self.known.send_if_modified(|known| {
             let newer = directory.version > known.version;
             if newer {
@@ -153,7 +153,7 @@ impl CachedNodeDirectory {
 
     /// The currently known node addresses and certificate revocations.
     #[must_use]
-    pub fn current(&self) -> NodeDirectoryUpdates {
+    pub fn current(&self) -> NodeDirectoryRecord {
         self.known.borrow().clone()
     }
 
@@ -213,7 +213,7 @@ mod tests {
             let issue =
                 |generation| ProcessIdentity::issue(&ca, &map, role.clone(), generation).unwrap();
             let [first, second] = [0, 1].map(|generation| certificate(&issue(generation)));
-            let mut directory = NodeDirectoryUpdates::default();
+            let mut directory = NodeDirectoryRecord::default();
             assert!(directory.accepts(&first) && directory.accepts(&second));
             let generations = JoinTokenGenerations {
                 issued: 1,
@@ -229,9 +229,9 @@ mod tests {
     fn what_is_learned_is_kept_and_never_goes_back() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("directory");
-        let of_version = |version| NodeDirectoryUpdates {
+        let of_version = |version| NodeDirectoryRecord {
             version,
-            ..NodeDirectoryUpdates::default()
+            ..NodeDirectoryRecord::default()
         };
         let known = CachedNodeDirectory::default();
         known.keep_in(file.clone()).unwrap();
@@ -255,9 +255,9 @@ mod tests {
                     let known = CachedNodeDirectory::default();
                     known.keep_in(file).unwrap();
                     for version in (first..200).step_by(4) {
-                        let directory = NodeDirectoryUpdates {
+                        let directory = NodeDirectoryRecord {
                             version,
-                            ..NodeDirectoryUpdates::default()
+                            ..NodeDirectoryRecord::default()
                         };
                         known.learn(&directory).unwrap();
                     }

@@ -240,8 +240,8 @@ async fn calls_on_one_connection_do_not_wait_for_each_other() {
 
 #[tokio::test]
 async fn a_call_that_nobody_waits_for_is_ended_there() {
-    struct LiveCallCounter(Arc<AtomicUsize>);
-    impl Drop for LiveCallCounter {
+    struct CallCountDropGuard(Arc<AtomicUsize>);
+    impl Drop for CallCountDropGuard {
         fn drop(&mut self) {
             self.0.fetch_sub(1, Ordering::SeqCst);
         }
@@ -251,7 +251,7 @@ async fn a_call_that_nobody_waits_for_is_ended_there() {
     let counted = running.clone();
     router.on("never", move |_: AuthenticatedRpcCaller, (): ()| {
         counted.fetch_add(1, Ordering::SeqCst);
-        let held = LiveCallCounter(counted.clone());
+        let held = CallCountDropGuard(counted.clone());
         async move {
             let _held = held;
             std::future::pending::<Result<(), String>>().await

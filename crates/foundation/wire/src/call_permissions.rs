@@ -7,12 +7,12 @@ use http::StatusCode;
 
 use quorate_base::{BoxedFuture, RegionName};
 pub use quorate_policy::{
-    AllowedResources, ExplicitAllowRequirement, MalformedPolicy, OwnerDataToFetch, Policy,
+    AllowedResources, CallerAllowRequirement, MalformedPolicy, OwnerDataToFetch, Policy,
     PolicyDocumentKind as PolicyKind, RequiredContextLevel, RequiredPermission, ServiceRole,
     ServiceRoleExemption, condition_keys,
 };
 
-use crate::error::{ApiListenerError, UNAVAILABLE};
+use crate::error::{ApiRequestRejection, UNAVAILABLE};
 use crate::service::AuthenticatedApiCall;
 
 /// An extension of each HTTP request that came over TLS. It makes `aws:SecureTransportMarker` true.
@@ -73,7 +73,8 @@ impl AuditedOperation {
 }
 
 /// All permissions that a call needs, or the error to return to its caller.
-pub type PermissionsFuture<'a> = BoxedFuture<'a, Result<Vec<RequiredPermission>, ApiListenerError>>;
+pub type PermissionsFuture<'a> =
+    BoxedFuture<'a, Result<Vec<RequiredPermission>, ApiRequestRejection>>;
 
 /// The part of `x-amz-target` after its last dot.
 #[must_use]
@@ -87,8 +88,8 @@ pub fn target_operation(call: &AuthenticatedApiCall) -> Option<&str> {
 }
 
 /// The error for a malformed call, whose required permissions cannot be determined.
-pub fn unreadable(code: &'static str, why: impl ToString) -> ApiListenerError {
-    ApiListenerError {
+pub fn unreadable(code: &'static str, why: impl ToString) -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::BAD_REQUEST,
         code,
         message: why.to_string(),
@@ -96,8 +97,8 @@ pub fn unreadable(code: &'static str, why: impl ToString) -> ApiListenerError {
 }
 
 /// The error for a call whose required permissions temporarily cannot be determined.
-pub fn unavailable(why: impl ToString) -> ApiListenerError {
-    ApiListenerError {
+pub fn unavailable(why: impl ToString) -> ApiRequestRejection {
+    ApiRequestRejection {
         status: UNAVAILABLE.0,
         code: UNAVAILABLE.1,
         message: why.to_string(),
@@ -138,7 +139,7 @@ pub fn with_tagging(
 }
 
 /// The interface for fetching a resource's IAM context from the region and service that own it.
-pub trait ResourceOwnerLookup: Send + Sync {
+pub trait ResourceIamContextLookup: Send + Sync {
     /// Asks the service that owns a resource for the facts, such as tags, that a required permission's [`OwnerDataToFetch`] names. `from` is
     /// the called region. The returned permissions replace this one, and may need lookups too.
     fn complete<'a>(

@@ -2,12 +2,12 @@
 
 use http::StatusCode;
 
-use crate::query::QueryError;
+use crate::query::QueryParseError;
 
 /// Why the gateway's API listener refused a request. The codes and status are AWS's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{code}: {message}")]
-pub struct ApiListenerError {
+pub struct ApiRequestRejection {
     /// HTTP status.
     pub status: StatusCode,
     /// AWS's code, as in `SignatureDoesNotMatch`.
@@ -21,7 +21,7 @@ pub struct ApiListenerError {
 pub enum ParameterError {
     /// A request parameter is missing, or has the wrong type.
     #[error(transparent)]
-    Query(#[from] QueryError),
+    Query(#[from] QueryParseError),
     /// A request parameter's value is out of range.
     #[error("{0}")]
     Invalid(String),
@@ -61,8 +61,8 @@ macro_rules! error_table {
 
         impl ::std::error::Error for $name {}
 
-        impl From<$crate::query::QueryError> for $name {
-            fn from(error: $crate::query::QueryError) -> $name {
+        impl From<$crate::query::QueryParseError> for $name {
+            fn from(error: $crate::query::QueryParseError) -> $name {
                 $name::Query(error)
             }
         }

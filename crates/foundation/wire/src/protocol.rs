@@ -6,7 +6,7 @@ use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use serde_json::{Value, json};
 
 use crate::cbor;
-use crate::error::ApiListenerError;
+use crate::error::ApiRequestRejection;
 use crate::xml::XmlElement;
 
 const SMITHY_PROTOCOL: &str = "smithy-protocol";
@@ -52,7 +52,7 @@ impl AwsWireProtocol {
 
     /// Builds an error response in this protocol.
     #[must_use]
-    pub fn error(self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+    pub fn error(self, request_id: &str, error: &ApiRequestRejection) -> Response<Bytes> {
         let side = if error.status.is_server_error() {
             "Receiver"
         } else {

@@ -22,7 +22,7 @@ const ITEM_GENERIC: &str = "member";
 
 /// Why a request's parameters cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum QueryError {
+pub enum QueryParseError {
     /// The request is not valid form encoding.
     #[error("The query string is malformed: {0}")]
     Malformed(&'static str),
@@ -60,18 +60,18 @@ pub enum QueryError {
     },
 }
 
-impl QueryError {
+impl QueryParseError {
     /// AWS's code.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
-            QueryError::Malformed(_) | QueryError::Repeated(_) | QueryError::TooLarge(_) => {
-                "MalformedQueryString"
-            }
-            QueryError::MissingAction => "MissingAction",
-            QueryError::RegionNotServed { .. } => "SignatureDoesNotMatch",
-            QueryError::Missing(_) => "MissingParameter",
-            QueryError::Invalid { .. } => "InvalidParameterValue",
+            QueryParseError::Malformed(_)
+            | QueryParseError::Repeated(_)
+            | QueryParseError::TooLarge(_) => "MalformedQueryString",
+            QueryParseError::MissingAction => "MissingAction",
+            QueryParseError::RegionNotServed { .. } => "SignatureDoesNotMatch",
+            QueryParseError::Missing(_) => "MissingParameter",
+            QueryParseError::Invalid { .. } => "InvalidParameterValue",
         }
     }
 
@@ -79,7 +79,7 @@ impl QueryError {
     #[must_use]
     pub fn status(&self) -> StatusCode {
         match self {
-            QueryError::RegionNotServed { .. } => StatusCode::FORBIDDEN,
+            QueryParseError::RegionNotServed { .. } => StatusCode::FORBIDDEN,
             _ => StatusCode::BAD_REQUEST,
         }
     }
@@ -88,20 +88,20 @@ impl QueryError {
 /// All form-encoded parameters of one Query protocol request, ordered by name.
 #[derive(Debug, Clone, Default)]
 pub struct QueryForm {
-    values: BTreeMap<String, QueryFormValue>,
+    values: BTreeMap<String, ReadTrackedFormValue>,
 }
 
 /// A request parameter's value, with a flag that records whether a handler read it. Clones share the flag.
 #[derive(Debug, Clone)]
-struct QueryFormValue {
+struct ReadTrackedFormValue {
     text: String,
     is_read: Arc<AtomicBool>,
 }
 
-impl QueryFormValue {
-    fn new(text: String) -> QueryFormValue {
+impl ReadTrackedFormValue {
+    fn new(text: String) -> ReadTrackedFormValue {
         let is_read = Arc::default();
-        QueryFormValue { text, is_read }
+        ReadTrackedFormValue { text, is_read }
     }
 
     fn read(&self) -> &str {
@@ -115,7 +115,7 @@ impl QueryForm {
     ///
     /// # Errors
     /// `Malformed`, `Repeated` or `TooLarge`.
-    pub fn of_request(target: &str, body: &[u8]) -> Result<QueryForm, QueryError> {
+    pub fn of_request(target: &str, body: &[u8]) -> Result<QueryForm, QueryParseError> {
         let mut form = QueryForm::default();
         if let Some((_, query)) = target.split_once('?') {
             form.read(query.as_bytes())?;
@@ -128,7 +128,7 @@ impl QueryForm {
     ///
     /// # Errors
     /// `Malformed`, `Repeated` or `TooLarge`.
-    pub fn parse(text: &[u8]) -> Result<QueryForm, QueryError> {
+    pub fn parse(text: &[u8]) -> Result<QueryForm, QueryParseError> {
         let mut form = QueryForm::default();
         form.read(text)?;
         Ok(form)
@@ -164,7 +164,7 @@ impl QueryForm {
 
     /// The names of the request parameters that have a non-empty value, but that no handler has read.
     pub fn unread(&self) -> impl Iterator<Item = &str> {
-        let is_unread = |value: &QueryFormValue| {
+        let is_unread = |value: &ReadTrackedFormValue| {
             !value.text.is_empty() && !value.is_read.load(Ordering::Relaxed)
         };
         let unread = self
@@ -174,11 +174,11 @@ impl QueryForm {
         unread.map(|(name, _)| name.as_str())
     }
 
-    fn read(&mut self, text: &[u8]) -> Result<(), QueryError> {
+    fn read(&mut self, text: &[u8]) -> Result<(), QueryParseError> {
         let text = text.trim_ascii();
         for pair in text.split(|b| *b == b'&').filter(|pair| !pair.is_empty()) {
             if self.values.len() >= PARAMETERS_MAX {
-                return Err(QueryError::TooLarge(format!(
+                return Err(QueryParseError::TooLarge(format!(
                     "more than {PARAMETERS_MAX} parameters"
                 )));
             }
@@ -187,12 +187,12 @@ impl QueryForm {
             let name = decode(&pair[..split], NAME_BYTES_MAX)?;
             let value = decode(value, VALUE_BYTES_MAX)?;
             if name.is_empty() {
-                return Err(QueryError::Malformed("a parameter has no name"));
+                return Err(QueryParseError::Malformed("a parameter has no name"));
             }
             if self.values.contains_key(&name) {
-                return Err(QueryError::Repeated(name));
+                return Err(QueryParseError::Repeated(name));
             }
-            self.values.insert(name, QueryFormValue::new(value));
+            self.values.insert(name, ReadTrackedFormValue::new(value));
         }
         Ok(())
     }
@@ -212,7 +212,7 @@ impl<'a> QueryParams<'a> {
         self.form
             .values
             .get(&self.full(name))
-            .map(QueryFormValue::read)
+            .map(ReadTrackedFormValue::read)
     }
 
     /// A string parameter's value; none if it is absent or empty.
@@ -237,16 +237,16 @@ impl<'a> QueryParams<'a> {
     ///
     /// # Errors
     /// `Missing`.
-    pub fn required(&self, name: &str) -> Result<&'a str, QueryError> {
+    pub fn required(&self, name: &str) -> Result<&'a str, QueryParseError> {
         self.text(name)
-            .ok_or_else(|| QueryError::Missing(self.full(name)))
+            .ok_or_else(|| QueryParseError::Missing(self.full(name)))
     }
 
     /// Parses an optional integer parameter.
     ///
     /// # Errors
     /// `Invalid` when it is not a number, or does not fit 64 bits.
-    pub fn integer(&self, name: &str) -> Result<Option<i64>, QueryError> {
+    pub fn integer(&self, name: &str) -> Result<Option<i64>, QueryParseError> {
         let read = |value: &str| {
             value
                 .parse()
@@ -259,7 +259,7 @@ impl<'a> QueryParams<'a> {
     ///
     /// # Errors
     /// `Invalid` when the value is neither true nor false.
-    pub fn boolean(&self, name: &str) -> Result<Option<bool>, QueryError> {
+    pub fn boolean(&self, name: &str) -> Result<Option<bool>, QueryParseError> {
         let read = |value: &str| match value {
             "true" | "True" | "TRUE" | "1" => Ok(true),
             "false" | "False" | "FALSE" | "0" => Ok(false),
@@ -272,7 +272,7 @@ impl<'a> QueryParams<'a> {
     ///
     /// # Errors
     /// As [`QueryParams::boolean`].
-    pub fn flag(&self, name: &str) -> Result<bool, QueryError> {
+    pub fn flag(&self, name: &str) -> Result<bool, QueryParseError> {
         Ok(self.boolean(name)?.unwrap_or(false))
     }
 
@@ -351,15 +351,16 @@ impl<'a> QueryParams<'a> {
             word(first).map_or_else(|| name.clone(), |other| format!("{other}{rest}"))
         };
         let given = self.form.values.iter();
-        let mut values: BTreeMap<String, QueryFormValue> = given
+        let mut values: BTreeMap<String, ReadTrackedFormValue> = given
             .map(|(name, value)| (renamed(name), value.clone()))
             .collect();
         let more = more.iter();
-        values.extend(
-            more.map(|(name, value)| {
-                ((*name).to_owned(), QueryFormValue::new((*value).to_owned()))
-            }),
-        );
+        values.extend(more.map(|(name, value)| {
+            (
+                (*name).to_owned(),
+                ReadTrackedFormValue::new((*value).to_owned()),
+            )
+        }));
         QueryForm { values }
     }
 
@@ -371,8 +372,8 @@ impl<'a> QueryParams<'a> {
         }
     }
 
-    fn invalid(&self, name: &str, value: &str, expected: &'static str) -> QueryError {
-        QueryError::Invalid {
+    fn invalid(&self, name: &str, value: &str, expected: &'static str) -> QueryParseError {
+        QueryParseError::Invalid {
             name: self.full(name),
             value: value.chars().take(64).collect(),
             expected,
@@ -381,7 +382,7 @@ impl<'a> QueryParams<'a> {
 }
 
 /// Undoes form encoding: `+` is a space, `%XX` a byte, and the whole must be UTF-8.
-fn decode(text: &[u8], bytes_max: usize) -> Result<String, QueryError> {
+fn decode(text: &[u8], bytes_max: usize) -> Result<String, QueryParseError> {
     let mut bytes = Vec::with_capacity(text.len().min(bytes_max));
     let mut rest = text.iter();
     while let Some(byte) = rest.next() {
@@ -390,18 +391,19 @@ fn decode(text: &[u8], bytes_max: usize) -> Result<String, QueryError> {
             b'%' => {
                 let mut digit = || rest.next().and_then(|d| char::from(*d).to_digit(16));
                 let pair = digit().zip(digit());
-                let (high, low) = pair.ok_or(QueryError::Malformed("an incomplete %-escape"))?;
+                let (high, low) =
+                    pair.ok_or(QueryParseError::Malformed("an incomplete %-escape"))?;
                 u8::try_from(high * 16 + low).expect("two hexadecimal digits make a byte")
             }
             other => *other,
         });
         if bytes.len() > bytes_max {
-            return Err(QueryError::TooLarge(format!(
+            return Err(QueryParseError::TooLarge(format!(
                 "a name or value of more than {bytes_max} bytes"
             )));
         }
     }
-    String::from_utf8(bytes).map_err(|_| QueryError::Malformed("text that is not UTF-8"))
+    String::from_utf8(bytes).map_err(|_| QueryParseError::Malformed("text that is not UTF-8"))
 }
 
 #[cfg(test)]

@@ -10,9 +10,9 @@ use quorate_base::{AccountId, RegionName};
 use crate::call_permissions::{
     AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
 };
-use crate::error::ApiListenerError;
+use crate::error::ApiRequestRejection;
 use crate::model::OperationEnum;
-use crate::query::{QueryError, QueryForm, QueryParams};
+use crate::query::{QueryForm, QueryParams, QueryParseError};
 use crate::query_response;
 use crate::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 use crate::xml::XmlElement;
@@ -50,7 +50,7 @@ pub trait QueryServiceSpec: 'static {
     /// The service's handle on one region.
     type Region: Send + Sync;
     /// The service's error type, which says why an API action was refused or failed.
-    type Error: std::error::Error + From<QueryError> + Send;
+    type Error: std::error::Error + From<QueryParseError> + Send;
 
     /// The region's name.
     fn name(region: &Self::Region) -> &RegionName;
@@ -85,7 +85,7 @@ impl<A: QueryServiceSpec> QueryDispatcher<A> {
         }
     }
 
-    fn form(call: &AuthenticatedApiCall) -> Result<QueryForm, QueryError> {
+    fn form(call: &AuthenticatedApiCall) -> Result<QueryForm, QueryParseError> {
         Ok(QueryForm::of_request(&call.target, &call.body)?.with_lower_case(A::CASELESS))
     }
 
@@ -93,12 +93,14 @@ impl<A: QueryServiceSpec> QueryDispatcher<A> {
         &'a self,
         call: &'a AuthenticatedApiCall,
         form: &'a QueryForm,
-    ) -> Result<QueryCall<'a, A::Region>, QueryError> {
+    ) -> Result<QueryCall<'a, A::Region>, QueryParseError> {
         let params = form.root();
-        let action = params.text("Action").ok_or(QueryError::MissingAction)?;
+        let action = params
+            .text("Action")
+            .ok_or(QueryParseError::MissingAction)?;
         let region = self.regions.get(&call.region).ok_or_else(|| {
             let served: Vec<&str> = self.regions.keys().map(RegionName::as_str).collect();
-            QueryError::RegionNotServed {
+            QueryParseError::RegionNotServed {
                 requested: call.region.clone(),
                 served: served.join(", "),
             }
@@ -150,7 +152,7 @@ impl<A: QueryServiceSpec> AwsService for QueryDispatcher<A> {
         Box::pin(async move {
             needs.await.map_err(|error| {
                 let (status, code) = A::wire(&error);
-                ApiListenerError {
+                ApiRequestRejection {
                     status,
                     code,
                     message: error.to_string(),
@@ -176,7 +178,7 @@ impl<A: QueryServiceSpec> AwsService for QueryDispatcher<A> {
         })
     }
 
-    fn refuse(&self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+    fn refuse(&self, request_id: &str, error: &ApiRequestRejection) -> Response<Bytes> {
         let status = error.status;
         let code = error.code;
         query_response::failure(status, code, &error.message, A::NAMESPACE, request_id)

@@ -65,7 +65,7 @@ impl Clone for ParsedBodyCache {
 
 /// Whether Quorate or an upstream endpoint answers a call, for a service that Quorate implements only in part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CallHandlingSide {
+pub enum LocalOrUpstreamHandling {
     /// Quorate answers the call.
     Here,
     /// The upstream endpoint to which the service is forwarded answers the call.
@@ -96,8 +96,8 @@ pub trait AwsService: Send + Sync {
     }
 
     /// Whether Quorate or the upstream endpoint answers this call. Called only if the service can be forwarded.
-    fn side(&self, _call: &AuthenticatedApiCall) -> CallHandlingSide {
-        CallHandlingSide::Here
+    fn side(&self, _call: &AuthenticatedApiCall) -> LocalOrUpstreamHandling {
+        LocalOrUpstreamHandling::Here
     }
 
     /// The operation that a call asks for. It is asked for every call, so it must be cheap.
@@ -130,7 +130,11 @@ pub trait AwsService: Send + Sync {
 
     /// An error that the gateway found before the service could be asked (a bad signature, a body too
     /// large), in the protocol of this service.
-    fn refuse(&self, request_id: &str, error: &crate::error::ApiListenerError) -> Response<Bytes>;
+    fn refuse(
+        &self,
+        request_id: &str,
+        error: &crate::error::ApiRequestRejection,
+    ) -> Response<Bytes>;
 }
 
 /// Gives a service the method `into_service`.

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use quorate_oracle::WriteId;
 
 use crate::dynamodb::{CallOutcome, DrillTable};
-use crate::fault::{DrillFaultInjector, InjectedZoneFault};
+use crate::fault::{DrillFaultInjector, DrillFaultKind};
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
 
 /// The load profile: each phase's length in seconds, and its writes per second.
@@ -68,9 +68,7 @@ pub async fn run_scaling(
         }
         if second == KILL_AT_S {
             let zone = table.leader_zone().await?;
-            faults
-                .inject(InjectedZoneFault::KillZone, &zone, "")
-                .await?;
+            faults.inject(DrillFaultKind::KillZone, &zone, "").await?;
             on_progress(ms, &format!("killed {zone}"));
         }
         let capacity = capacity().await?;

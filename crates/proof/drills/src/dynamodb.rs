@@ -11,14 +11,14 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_oracle::WriteId;
 
-use crate::fault::{DrillFaultInjector, InjectedZoneFault};
+use crate::fault::{DrillFaultInjector, DrillFaultKind};
 use crate::verdict::TimelineCallback;
 
 pub use report::DynamoDbVerdict;
 pub use table::{CallOutcome, DrillTable, ReadConsistency};
 
 use clients::RunningTableClients;
-use report::DynamoDbPhaseTimes;
+use report::DynamoDbPhaseStartTimes;
 
 /// Backoff between attempts to read back the items that the clients appended.
 const READ_AGAIN: Duration = Duration::from_millis(500);
@@ -29,7 +29,7 @@ const READ_WITHIN: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DynamoDbDrillConfig {
     /// The fault to inject; none to run the load without a fault.
-    pub fault: Option<InjectedZoneFault>,
+    pub fault: Option<DrillFaultKind>,
     /// How many clients there are; 1 to 256.
     pub clients: u32,
     /// The length of each of the drill's three phases: before the fault, during it, and after it.
@@ -43,7 +43,7 @@ pub struct DynamoDbDrillConfig {
 impl Default for DynamoDbDrillConfig {
     fn default() -> DynamoDbDrillConfig {
         DynamoDbDrillConfig {
-            fault: Some(InjectedZoneFault::KillZone),
+            fault: Some(DrillFaultKind::KillZone),
             clients: 8,
             each: Duration::from_secs(5),
             seed: 0,
@@ -111,7 +111,7 @@ async fn drill_on(
     note(&clients, String::from("the clients stop"));
     let history = clients.stop().await;
     let rows = read_back(table.as_ref()).await?;
-    let fault_times = DynamoDbPhaseTimes {
+    let fault_times = DynamoDbPhaseStartTimes {
         begun_us,
         injected_us,
         end_us,

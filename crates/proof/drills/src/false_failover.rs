@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use quorate_base::ZoneName;
 
-use crate::fault::{DrillFaultInjector, InjectedZoneFault};
+use crate::fault::{DrillFaultInjector, DrillFaultKind};
 use crate::region::BoxedFuture;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, TimelineCallback, seconds};
 
@@ -34,7 +34,7 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(10);
 const FAILURES_REPORTED_MAX: usize = 10;
 
 /// A resource, such as a table or a DB instance, to which a drill's client sends requests in a loop.
-pub trait PolledResource: Send + Sync {
+pub trait DrillRequestTarget: Send + Sync {
     /// The resource's kind, as in `instance`.
     fn name(&self) -> &str;
 
@@ -146,7 +146,7 @@ impl fmt::Display for FalseFailoverVerdict {
 /// When the drill could not be run: a region that does not say who leads, a zone that cannot be paused.
 pub async fn run_calm(
     region: &dyn FalseFailoverRegion,
-    resources: Vec<Arc<dyn PolledResource>>,
+    resources: Vec<Arc<dyn DrillRequestTarget>>,
     faults: &dyn DrillFaultInjector,
     lasts: Duration,
     on_progress: &TimelineCallback,
@@ -192,7 +192,7 @@ async fn measure_failover(
     let (name, zone) = region.led().await?;
     let before = region.state().await?.remove(&name);
     faults
-        .inject(InjectedZoneFault::PauseZone, &zone, "")
+        .inject(DrillFaultKind::PauseZone, &zone, "")
         .await
         .context("pause a zone")?;
     let paused = Instant::now();
@@ -207,7 +207,7 @@ async fn measure_failover(
         }
     };
     let noticed = tokio::time::timeout(NOTICED_WITHIN, replaced).await.ok();
-    let healed = faults.heal(InjectedZoneFault::PauseZone, &zone, "").await;
+    let healed = faults.heal(DrillFaultKind::PauseZone, &zone, "").await;
     healed.context("resume the zone")?;
     Ok(noticed)
 }
@@ -237,7 +237,7 @@ struct PollingClients {
 }
 
 impl PollingClients {
-    fn start(resources: Vec<Arc<dyn PolledResource>>, start: Instant) -> PollingClients {
+    fn start(resources: Vec<Arc<dyn DrillRequestTarget>>, start: Instant) -> PollingClients {
         let stop = watch::Sender::new(false);
         let mut working = JoinSet::new();
         for resource in resources {

@@ -10,7 +10,7 @@ use crate::region::BoxedFuture;
 /// A fault to inject into the primary's zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum InjectedZoneFault {
+pub enum DrillFaultKind {
     /// Every process of the zone is killed at once, as by `kill -9`.
     KillZone,
     /// The node that holds the primary is killed; its engines die with it.
@@ -24,48 +24,46 @@ pub enum InjectedZoneFault {
     PauseNode,
 }
 
-impl InjectedZoneFault {
+impl DrillFaultKind {
     /// All faults, in the order in which the command line names them.
-    pub const ALL: [InjectedZoneFault; 5] = [
-        InjectedZoneFault::KillZone,
-        InjectedZoneFault::KillNode,
-        InjectedZoneFault::KillEngine,
-        InjectedZoneFault::PauseZone,
-        InjectedZoneFault::PauseNode,
+    pub const ALL: [DrillFaultKind; 5] = [
+        DrillFaultKind::KillZone,
+        DrillFaultKind::KillNode,
+        DrillFaultKind::KillEngine,
+        DrillFaultKind::PauseZone,
+        DrillFaultKind::PauseNode,
     ];
 
     /// The fault's name on the command line.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
-            InjectedZoneFault::KillZone => "kill-zone",
-            InjectedZoneFault::KillNode => "kill-node",
-            InjectedZoneFault::KillEngine => "kill-engine",
-            InjectedZoneFault::PauseZone => "pause-zone",
-            InjectedZoneFault::PauseNode => "pause-node",
+            DrillFaultKind::KillZone => "kill-zone",
+            DrillFaultKind::KillNode => "kill-node",
+            DrillFaultKind::KillEngine => "kill-engine",
+            DrillFaultKind::PauseZone => "pause-zone",
+            DrillFaultKind::PauseNode => "pause-node",
         }
     }
 }
 
-impl fmt::Display for InjectedZoneFault {
+impl fmt::Display for DrillFaultKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
 }
 
-impl std::str::FromStr for InjectedZoneFault {
+impl std::str::FromStr for DrillFaultKind {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<InjectedZoneFault, String> {
-        InjectedZoneFault::ALL
+    fn from_str(text: &str) -> Result<DrillFaultKind, String> {
+        DrillFaultKind::ALL
             .into_iter()
             .find(|fault| fault.as_str() == text)
             .ok_or_else(|| {
                 format!(
                     "`{text}` is not a known fault: use one of {}",
-                    InjectedZoneFault::ALL
-                        .map(InjectedZoneFault::as_str)
-                        .join(", ")
+                    DrillFaultKind::ALL.map(DrillFaultKind::as_str).join(", ")
                 )
             })
     }
@@ -77,16 +75,16 @@ pub trait DrillFaultInjector: Send + Sync {
     /// fault hits only one.
     fn inject<'a>(
         &'a self,
-        fault: InjectedZoneFault,
+        fault: DrillFaultKind,
         zone: &'a ZoneName,
         instance: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>>;
 
-    /// Heals the fault: restarts killed processes, and resumes stopped ones. Not called for [`InjectedZoneFault::KillEngine`], which the region
+    /// Heals the fault: restarts killed processes, and resumes stopped ones. Not called for [`DrillFaultKind::KillEngine`], which the region
     /// heals itself.
     fn heal<'a>(
         &'a self,
-        fault: InjectedZoneFault,
+        fault: DrillFaultKind,
         zone: &'a ZoneName,
         instance: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>>;

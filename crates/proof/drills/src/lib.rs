@@ -26,18 +26,18 @@ pub use dynamodb::{
     CallOutcome, DrillTable, DynamoDbDrillConfig, DynamoDbVerdict, ReadConsistency, run_dynamodb,
 };
 pub use false_failover::{
-    FalseFailoverRegion, FalseFailoverVerdict, PolledResource, PolledSqlTable, RequestTally,
+    DrillRequestTarget, FalseFailoverRegion, FalseFailoverVerdict, PolledSqlTable, RequestTally,
     run_calm,
 };
-pub use fault::{DrillFaultInjector, InjectedZoneFault};
+pub use fault::{DrillFaultInjector, DrillFaultKind};
 pub use global_table::{DrillGlobalTable, GlobalTableDrillConfig, GlobalTableVerdict, run_global};
-pub use lost_region::{RegionLossTarget, RegionLossVerdict, run_lost_region};
+pub use lost_region::{RegionLossImpact, RegionLossTarget, run_lost_region};
 pub use memcached_ledger::MemcachedLedger;
 pub use multi_az::{MultiAzDrillConfig, run_multi_az};
 pub use mysql_ledger::MysqlLedger;
 pub use postgres_ledger::PostgresLedger;
 pub use prove::{
-    AllowedDataLoss, COLUMNS, FaultTrialScenarios, ProbeTarget, ProveResults, ProveScenario,
+    AllowedDataLoss, COLUMNS, ProbedWriteTarget, ProveResults, ProveScenario, RunningFaultTrial,
     ScenarioMeasurements, ScenarioReport, ScenarioVerdict, ServiceGuarantees,
     WriteAvailabilityGuarantee,
 };

@@ -35,7 +35,7 @@ pub trait RegionLossTarget {
 
 /// The data loss and downtime that losing a region caused.
 #[derive(Debug, Serialize)]
-pub struct RegionLossVerdict {
+pub struct RegionLossImpact {
     #[serde(flatten)]
     writes: DurabilityVerdict,
     /// The time span of the lost writes: from the start of the first lost write to the last acknowledgement.
@@ -47,8 +47,8 @@ pub struct RegionLossVerdict {
     promoted_ms: u64,
 }
 
-impl RegionLossVerdict {
-    fn new(history: &WriteHistory, rows: &[WriteId], promoted_ms: u64) -> RegionLossVerdict {
+impl RegionLossImpact {
+    fn new(history: &WriteHistory, rows: &[WriteId], promoted_ms: u64) -> RegionLossImpact {
         let there: BTreeSet<&WriteId> = rows.iter().collect();
         let acknowledged = history
             .attempts
@@ -66,7 +66,7 @@ impl RegionLossVerdict {
             .attempts
             .iter()
             .filter(|write| first_lost.is_some_and(|lost| write.start_us > lost.end_us));
-        RegionLossVerdict {
+        RegionLossImpact {
             writes: check_ledger(history, rows),
             lost_ms: first_lost.map_or(0, |lost| (last_us - lost.start_us).div_ceil(1_000)),
             after_a_gap: later.filter(|write| there.contains(&write.id)).count(),
@@ -90,7 +90,7 @@ impl RegionLossVerdict {
     }
 }
 
-impl fmt::Display for RegionLossVerdict {
+impl fmt::Display for RegionLossImpact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = |ms| Duration::from_millis(ms).as_secs_f64();
         let DurabilityVerdict {
@@ -129,7 +129,7 @@ pub async fn run_lost_region(
     clients: u32,
     lasts: Duration,
     on_progress: &(dyn Fn(u64, &str) + Send + Sync),
-) -> anyhow::Result<RegionLossVerdict> {
+) -> anyhow::Result<RegionLossImpact> {
     let (source, replica) = regions.create().await?;
     let (promoted, ledger): (Arc<dyn WriteLedger>, Arc<dyn WriteLedger>) =
         if source.engine == DrillEngine::Postgres {
@@ -171,7 +171,7 @@ pub async fn run_lost_region(
     };
     let (history, promotion) = tokio::join!(workload.stop(), promotion);
     let (rows, writes_at_ms) = promotion?;
-    Ok(RegionLossVerdict::new(
+    Ok(RegionLossImpact::new(
         &history,
         &rows,
         writes_at_ms - lost_at_ms,
@@ -203,7 +203,7 @@ mod tests {
             (&[], (22, EXIT_BROKEN)),
         ] {
             let rows: Vec<WriteId> = rows.iter().copied().map(WriteId).collect();
-            let verdict = RegionLossVerdict::new(&history, &rows, 0);
+            let verdict = RegionLossImpact::new(&history, &rows, 0);
             assert_eq!(
                 (verdict.lost_ms, verdict.exit_status()),
                 expected,

@@ -12,7 +12,7 @@ use quorate_oracle::durability::check_ledger;
 use tokio::time::Instant;
 
 use crate::database_target::DrillEngine;
-use crate::fault::{DrillFaultInjector, InjectedZoneFault};
+use crate::fault::{DrillFaultInjector, DrillFaultKind};
 use crate::mysql_ledger::MysqlLedger;
 use crate::postgres_ledger::PostgresLedger;
 use crate::region::{DrillInstance, DrillRegion, ObservedInstanceState};
@@ -31,7 +31,7 @@ const READ_WITHIN: Duration = Duration::from_secs(120);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MultiAzDrillConfig {
     /// The fault that the Multi-AZ drill injects.
-    pub fault: InjectedZoneFault,
+    pub fault: DrillFaultKind,
     /// The configuration of the clients that write during the drill.
     pub workload: WorkloadConfig,
     /// How long clients write without a fault, both before it is injected and at the drill's end.
@@ -49,7 +49,7 @@ pub struct MultiAzDrillConfig {
 impl Default for MultiAzDrillConfig {
     fn default() -> MultiAzDrillConfig {
         MultiAzDrillConfig {
-            fault: InjectedZoneFault::KillZone,
+            fault: DrillFaultKind::KillZone,
             workload: WorkloadConfig::default(),
             undisturbed: Duration::from_secs(3),
             away: Duration::from_secs(3),
@@ -127,7 +127,7 @@ async fn drill_on(
     if resumed {
         tokio::time::sleep(drill.away).await;
     }
-    if drill.fault != InjectedZoneFault::KillEngine {
+    if drill.fault != DrillFaultKind::KillEngine {
         faults
             .heal(drill.fault, &zone, id)
             .await

@@ -10,7 +10,7 @@ use quorate_oracle::durability::{DurabilityVerdict, WriteHistory};
 use quorate_oracle::write_outages::{first_acknowledged_after, longest_gap};
 use serde::{Deserialize, Serialize};
 
-use crate::fault::InjectedZoneFault;
+use crate::fault::DrillFaultKind;
 use crate::multi_az::MultiAzDrillConfig;
 
 /// The exit status of a drill whose guarantee held.
@@ -40,7 +40,7 @@ pub struct MultiAzVerdict {
     /// The identifier of the database that the drill ran against.
     pub instance: String,
     /// The injected fault.
-    pub fault: InjectedZoneFault,
+    pub fault: DrillFaultKind,
     /// How many clients wrote.
     pub clients: u32,
     /// Writes that were acknowledged.

@@ -5,9 +5,10 @@ use std::sync::atomic::Ordering;
 
 use quorate_base::RegionName;
 use quorate_dynamo_global::{
-    PartitionLeaderHandle, RegionalReplica, RegionalReplicas, ReplicaLifecycle, TableMembership,
+    PartitionLeaderHandle, RegionalMembershipEntry, RegionalReplicas, ReplicaLifecycle,
+    TableMembership,
 };
-use quorate_dynamo_store::{ApplyOutcome, PartitionEffect, PartitionId, RegionalReplicaId};
+use quorate_dynamo_store::{ApplyOutcome, LoggedPartitionChange, PartitionId, RegionalReplicaId};
 
 use crate::replica::SimulatedRegionReplica;
 use crate::simulation::{ConsistencyMode, Simulation};
@@ -46,7 +47,7 @@ pub(crate) async fn inject_fault(world: Arc<Simulation>) {
         4 => {
             let range = seat.partition().spec().range;
             let right = PartitionId(world.number());
-            let split = PartitionEffect::Split {
+            let split = LoggedPartitionChange::Split {
                 at: range.first.midpoint(range.last),
                 right,
                 right_items: 0,
@@ -78,9 +79,9 @@ pub(crate) async fn inject_fault(world: Arc<Simulation>) {
     }
 }
 
-fn member(state: ReplicaLifecycle) -> RegionalReplica {
+fn member(state: ReplicaLifecycle) -> RegionalMembershipEntry {
     // Any region name will do: the protocol identifies replicas by member id.
-    RegionalReplica::new(
+    RegionalMembershipEntry::new(
         "us-east-1".parse::<RegionName>().expect("it is a name"),
         state,
     )

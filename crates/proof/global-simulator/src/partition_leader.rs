@@ -10,7 +10,7 @@ use quorate_dynamo_global::{
     KeyLatch, PartitionLeaderHandle, PeerRegionReply, ReplicationError, ReplicationRequest, deliver,
 };
 use quorate_dynamo_store::{
-    ApplyOutcome, GlobalTableEffect, HashedItemKey, HybridTime, Partition, PartitionEffect,
+    ApplyOutcome, GlobalTableEffect, HashedItemKey, HybridTime, LoggedPartitionChange, Partition,
     RegionalReplicaId,
 };
 
@@ -118,7 +118,7 @@ impl PartitionLeaderHandle for SimulatedPartitionLeader {
         effect: GlobalTableEffect,
         hold: Option<KeyLatch>,
     ) -> Result<bool, ReplicationError> {
-        self.propose(PartitionEffect::Share(effect).encode(), hold)
+        self.propose(LoggedPartitionChange::Share(effect).encode(), hold)
             .await
     }
 

@@ -7,9 +7,10 @@ use std::sync::{Arc, Mutex, Weak};
 use tokio::sync::Notify;
 
 use quorate_dynamo_global::{
-    self as protocol, GossipIo, GossipPollResult, GossipState, OutboundReplicationProgress,
-    PartitionRouter, PeerRegionReply, RegionalReplicas, ReplicaLifecycle, ReplicationError,
-    ReplicationRequest, ReplicationSyncParameters, SendProgressByPeer, TableMembership,
+    self as protocol, GossipIo, GossipPollResult, OutboundReplicationProgress, PartitionRouter,
+    PeerRegionReply, RegionalReplicas, ReplicaLifecycle, ReplicationError,
+    ReplicationProgressPrerequisites, ReplicationRequest, SendProgressByPeer, TableMembership,
+    TombstonePurgeGossipState,
 };
 use quorate_dynamo_lang::{KeySchema, ScalarType};
 use quorate_dynamo_store::{
@@ -111,10 +112,10 @@ impl SimulatedRegionReplica {
     }
 
     async fn make_rounds(self: Arc<Self>) {
-        let mut rounds = GossipState::default();
+        let mut rounds = TombstonePurgeGossipState::default();
         while self.exists() {
             if rounds.next(&*self).await.is_err() && !self.is_up() {
-                rounds = GossipState::default();
+                rounds = TombstonePurgeGossipState::default();
             }
             self.world.pause(600).await;
         }
@@ -147,14 +148,14 @@ impl SimulatedRegionReplica {
         record.group = group;
     }
 
-    fn word(&self) -> ReplicationSyncParameters {
+    fn word(&self) -> ReplicationProgressPrerequisites {
         let ReplicaCatalogRecord {
             revision, group, ..
         } = self.record();
-        ReplicationSyncParameters {
+        ReplicationProgressPrerequisites {
             revision,
             plan: group.map(|group| group.plan()).unwrap_or_default(),
-            ..ReplicationSyncParameters::default()
+            ..ReplicationProgressPrerequisites::default()
         }
     }
 
@@ -195,7 +196,7 @@ impl PartitionRouter for SimulatedRegionReplica {
     async fn standing_at(
         &self,
         position: u64,
-        word: &ReplicationSyncParameters,
+        word: &ReplicationProgressPrerequisites,
     ) -> Result<(OutboundReplicationProgress, u64), ReplicationError> {
         let seat = self.seat_at(position);
         self.world.pause(10).await;
@@ -264,7 +265,7 @@ impl GossipIo for SimulatedRegionReplica {
         };
         protocol::table_progress(
             self,
-            &ReplicationSyncParameters {
+            &ReplicationProgressPrerequisites {
                 clock,
                 horizon,
                 ..self.word()

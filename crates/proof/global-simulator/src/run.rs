@@ -7,8 +7,8 @@ use tokio::time::sleep;
 
 use quorate_dynamo_global::PartitionLeaderHandle;
 use quorate_dynamo_store::{
-    GlobalReplicationState, PageReadOptions, PartitionStore, ReadIndexSelector, RegionalReplicaId,
-    ScanPageRequest, StoreLimits,
+    GlobalReplicationState, NodePartitionStore, PageReadOptions, ReadIndexSelector,
+    RegionalReplicaId, ScanPageRequest, StoreLimits,
 };
 use quorate_oracle::convergence::{
     ConvergenceVerdict, GlobalTableWrite, RegionItems, check_convergence,
@@ -57,7 +57,7 @@ impl SimulationReport {
 #[must_use]
 pub fn run(seed: u64, mode: ConsistencyMode, flaw: Option<InjectedBug>) -> SimulationReport {
     let folder = tempfile::tempdir().expect("there is a folder for temporary files");
-    let store = PartitionStore::open_with(
+    let store = NodePartitionStore::open_with(
         folder.path(),
         &quorate_cipher::Cipher::ephemeral(),
         StoreLimits {

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
 use quorate_dynamo_global::ReplicationError;
-use quorate_dynamo_store::{PartitionStore, RegionalReplicaId};
+use quorate_dynamo_store::{NodePartitionStore, RegionalReplicaId};
 use quorate_oracle::convergence::GlobalTableWrite;
 use quorate_oracle::linearizability::RegisterOperation;
 
@@ -63,7 +63,7 @@ pub(crate) struct SimulationState {
 }
 
 pub(crate) struct Simulation {
-    pub(crate) store: PartitionStore,
+    pub(crate) store: NodePartitionStore,
     pub(crate) flaw: Option<InjectedBug>,
     /// The maximum clock skew between the simulated regions.
     pub(crate) skew_ms: u64,
@@ -79,7 +79,7 @@ pub(crate) fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Simulation {
     pub(crate) fn new(
         seed: u64,
-        store: PartitionStore,
+        store: NodePartitionStore,
         flaw: Option<InjectedBug>,
     ) -> Arc<Simulation> {
         let mut chance = ChaCha8Rng::seed_from_u64(seed);

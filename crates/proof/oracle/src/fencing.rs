@@ -18,7 +18,7 @@ use crate::WriteId;
 
 /// A primary's acknowledgement of one write, as the epoch fencing check records it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WriteAcknowledgement {
+pub struct PrimaryWriteAck {
     /// The node whose database engine acknowledged the write.
     pub node: String,
     /// The failover epoch in which the acknowledging engine was the primary.
@@ -36,7 +36,7 @@ pub struct PrimaryInitialState {
     pub epoch: u64,
     /// The node that is the primary in the failover epoch `epoch`.
     pub node: String,
-    /// When the primary began to accept writes, in the same unit as `WriteAcknowledgement::at`.
+    /// When the primary began to accept writes, in the same unit as `PrimaryWriteAck::at`.
     pub at: u64,
     /// Every write that the primary's database held when it began to accept writes.
     pub holds: BTreeSet<WriteId>,
@@ -46,7 +46,7 @@ pub struct PrimaryInitialState {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingHistory {
     /// Acknowledged writes.
-    pub acknowledgements: Vec<WriteAcknowledgement>,
+    pub acknowledgements: Vec<PrimaryWriteAck>,
     /// The state with which each primary began to lead.
     pub beginnings: Vec<PrimaryInitialState>,
 }
@@ -104,8 +104,8 @@ pub fn check_fencing(history: &FencingHistory) -> Vec<FencingViolation> {
 mod tests {
     use super::*;
 
-    fn ack(node: &str, epoch: u64, at: u64) -> WriteAcknowledgement {
-        WriteAcknowledgement {
+    fn ack(node: &str, epoch: u64, at: u64) -> PrimaryWriteAck {
+        PrimaryWriteAck {
             node: node.to_owned(),
             epoch,
             at,

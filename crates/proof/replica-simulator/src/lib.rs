@@ -14,12 +14,12 @@
 mod catalog;
 mod client;
 mod controller;
+mod crashable_item_store;
 mod disk;
 mod faults;
 mod final_checks;
 mod injected_bugs;
 mod invariants;
-mod item_store;
 mod node_process;
 mod randomness;
 mod run;

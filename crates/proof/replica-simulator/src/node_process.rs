@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_consensus::{
-    GroupId, InitialVoters, MultiRaftHost, SimulatedRaftNetwork, SimulatedRpcFuture, VoterContact,
+    GroupId, InitialVoters, MultiRaftHost, SimulatedRaftNetwork, SimulatedRpcFuture,
+    VoterNodeAddress,
 };
 use quorate_dynamo_lang::Item;
 use quorate_dynamo_store::{Partition, PartitionId, PartitionSplitPoint, WriteOp};
@@ -20,9 +21,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 use crate::catalog::{PartitionPlacement, SimulatedCatalog, spec};
+use crate::crashable_item_store::{DivergenceCheckingMachine, SimulatedItemStore};
 use crate::injected_bugs::InjectedBugs;
 use crate::invariants::{InvariantViolation, ObservedRaftHistory};
-use crate::item_store::{DivergenceCheckingMachine, SimulatedItemStore};
 use crate::shared_state::{SimulationHandle, node_id, voter};
 
 /// Interval for polling the catalog.
@@ -68,15 +69,15 @@ impl From<SimulatedReplicaError> for NodeResponse {
 }
 
 /// A host's connection to the simulated network.
-pub(crate) struct NetworkEndpoint {
+pub(crate) struct SimulatedNetworkLink {
     pub(crate) node: usize,
     pub(crate) stage: SimulationHandle,
 }
 
-impl SimulatedRaftNetwork for NetworkEndpoint {
+impl SimulatedRaftNetwork for SimulatedNetworkLink {
     fn carry(
         &self,
-        to: &VoterContact,
+        to: &VoterNodeAddress,
         method: &'static str,
         question: Vec<u8>,
     ) -> SimulatedRpcFuture {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_base::NodeId;
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 use quorate_region::transport::RpcError;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -231,9 +231,9 @@ pub(crate) fn node_id(index: usize) -> NodeId {
 }
 
 /// A simulated node's identity and address as a Raft voter.
-pub(crate) fn voter(index: usize) -> VoterContact {
+pub(crate) fn voter(index: usize) -> VoterNodeAddress {
     let port = 7_000 + u16::try_from(index).expect("few nodes");
-    VoterContact {
+    VoterNodeAddress {
         node: node_id(index),
         address: ([127, 0, 0, 1], port).into(),
     }

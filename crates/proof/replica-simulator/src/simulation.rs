@@ -16,11 +16,11 @@ use tokio::time::Instant;
 
 use crate::catalog::SimulatedCatalog;
 use crate::client::SharedClientState;
+use crate::crashable_item_store::PersistentItemStore;
 use crate::disk::SimulatedDisk;
 use crate::injected_bugs::InjectedBugs;
 use crate::invariants::{InvariantViolation, ObservedRaftHistory};
-use crate::item_store::PersistentItemStore;
-use crate::node_process::{NetworkEndpoint, NodeProcess};
+use crate::node_process::{NodeProcess, SimulatedNetworkLink};
 use crate::shared_state::{ASK, NetworkMessage, SimulationHandle, node_id, voter};
 
 /// The simulated time that passes in one step.
@@ -207,7 +207,7 @@ impl Simulation {
         let incarnation = node.incarnations;
         let clock = DriftingClockRuntime::new(node.rate)?;
         let items = node.items.open()?;
-        let wire = NetworkEndpoint {
+        let wire = SimulatedNetworkLink {
             node: index,
             stage: self.stage.clone(),
         };

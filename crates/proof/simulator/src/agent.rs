@@ -3,22 +3,22 @@
 use std::time::Duration;
 
 use quorate_base::Epoch;
-use quorate_rds::decide::member::{
-    FollowedPrimaryId, MemberStep, MemberStepInputs, ObservedDataState, ObservedEngineState,
-    UpstreamPrimary, decide_member,
+use quorate_rds::decide::follower_recopy::{
+    RecopyDecision, RecopyInputs, RecopyState, decide_stream,
 };
-use quorate_rds::decide::replication_stream::{
-    RecopyInputs, RecopyState, RecopyStep, decide_stream,
+use quorate_rds::decide::member::{
+    FollowedPrimaryId, MemberStep, MemberStepInputs, ObservedEngineState, OnDiskDataState,
+    UpstreamPrimary, decide_member,
 };
 use quorate_rds::decide::sync_replication::{
     SyncReplicationInputs, SyncReplicationStep, decide_sync,
 };
 use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, TopologyRole};
 
+use crate::database_record::{DatabaseCatalogRecord, ID, database, index_of, node_id};
 use crate::effects::AgentEffect;
 use crate::engine::{EngineExit, SyncStandbySetting};
-use crate::record::{DatabaseCatalogRecord, ID, database, index_of, node_id};
-use crate::record_update::CatalogRecordUpdate;
+use crate::record_update::ConditionalRecordUpdate;
 use crate::simulation::{Simulation, SimulationEvent};
 
 /// The agent's polling interval, as in `rds::agent`.
@@ -61,10 +61,10 @@ impl Simulation {
         };
         let effects = match database.topology.role_of(&node_id(node)) {
             _ if self.nodes[node].has_older_disk => {
-                vec![AgentEffect::Change(CatalogRecordUpdate::RolledBack)]
+                vec![AgentEffect::Change(ConditionalRecordUpdate::RolledBack)]
             }
             _ if self.nodes[node].has_short_log => {
-                vec![AgentEffect::Change(CatalogRecordUpdate::ShortLog)]
+                vec![AgentEffect::Change(ConditionalRecordUpdate::ShortLog)]
             }
             None => vec![AgentEffect::Newest, AgentEffect::Leave],
             Some(role) => self.effects_of(node, &database, role),
@@ -133,10 +133,10 @@ impl Simulation {
         let incarnation = topology.members[&node_id(node)].incarnation;
         let whole = state.disk.data.is_some() && !state.disk.half_rewound;
         let copy = match state.disk.marker.filter(|_| whole) {
-            None => ObservedDataState::None,
-            Some(marker) if marker.incarnation != incarnation => ObservedDataState::Outdated,
-            Some(marker) if marker.led => ObservedDataState::Led(own(Epoch(marker.epoch))),
-            Some(marker) => ObservedDataState::Followed(own(Epoch(marker.epoch))),
+            None => OnDiskDataState::None,
+            Some(marker) if marker.incarnation != incarnation => OnDiskDataState::Outdated,
+            Some(marker) if marker.led => OnDiskDataState::Led(own(Epoch(marker.epoch))),
+            Some(marker) => OnDiskDataState::Followed(own(Epoch(marker.epoch))),
         };
         let engine = match &state.engine {
             None => ObservedEngineState::Down,
@@ -175,15 +175,16 @@ impl Simulation {
         let facts = self.facts(node, database, role);
         let known = database.topology.members[&node_id(node)].address.is_some();
         if facts.engine != ObservedEngineState::Down && !known && !self.rules.write_address_once {
-            return vec![AgentEffect::Change(CatalogRecordUpdate::Address)];
+            return vec![AgentEffect::Change(ConditionalRecordUpdate::Address)];
         }
         let step = decide_member(&facts);
         let epoch = facts.own.epoch.0;
         let upstream =
             Simulation::upstream(database).map(|(index, facts)| (index, facts.lineage.epoch.0));
         let building =
-            AgentEffect::Change(CatalogRecordUpdate::State(CopyLifecycleState::Building));
-        let running = AgentEffect::Change(CatalogRecordUpdate::State(CopyLifecycleState::Running));
+            AgentEffect::Change(ConditionalRecordUpdate::State(CopyLifecycleState::Building));
+        let running =
+            AgentEffect::Change(ConditionalRecordUpdate::State(CopyLifecycleState::Running));
         let is_noted =
             database.topology.members[&node_id(node)].state == CopyLifecycleState::Running;
         match step {
@@ -213,7 +214,7 @@ impl Simulation {
                 let index = from.and(upstream).map(|(index, _)| index);
                 vec![
                     AgentEffect::LaunchFollower(index),
-                    AgentEffect::Change(CatalogRecordUpdate::Address),
+                    AgentEffect::Change(ConditionalRecordUpdate::Address),
                     running,
                 ]
             }
@@ -223,17 +224,19 @@ impl Simulation {
                 AgentEffect::Promote(epoch),
                 AgentEffect::Mark(epoch, true),
             ],
-            MemberStep::ReportDown => vec![AgentEffect::Change(CatalogRecordUpdate::Down(epoch))],
+            MemberStep::ReportDown => {
+                vec![AgentEffect::Change(ConditionalRecordUpdate::Down(epoch))]
+            }
             MemberStep::Lost(_) => {
                 let failed =
-                    AgentEffect::Change(CatalogRecordUpdate::State(CopyLifecycleState::Failed));
+                    AgentEffect::Change(ConditionalRecordUpdate::State(CopyLifecycleState::Failed));
                 let down = facts
                     .in_sync
-                    .then_some(AgentEffect::Change(CatalogRecordUpdate::Down(epoch)));
+                    .then_some(AgentEffect::Change(ConditionalRecordUpdate::Down(epoch)));
                 std::iter::once(failed).chain(down).collect()
             }
             MemberStep::Resume => vec![AgentEffect::Mark(epoch, true)],
-            MemberStep::Rebuild => vec![AgentEffect::Change(CatalogRecordUpdate::Anew)],
+            MemberStep::Rebuild => vec![AgentEffect::Change(ConditionalRecordUpdate::Anew)],
             MemberStep::Found => vec![building],
             MemberStep::Wait(_) | MemberStep::Upgrade => Vec::new(),
         }
@@ -241,17 +244,17 @@ impl Simulation {
 
     fn start_primary(&self, epoch: u64) -> Vec<AgentEffect> {
         let claim = if self.rules.waits_late && !self.rules.trust_first_commits {
-            AgentEffect::Change(CatalogRecordUpdate::NotInSync(epoch))
+            AgentEffect::Change(ConditionalRecordUpdate::NotInSync(epoch))
         } else if self.rules.start_without_claim {
             AgentEffect::Newest
         } else {
-            AgentEffect::Change(CatalogRecordUpdate::Claim)
+            AgentEffect::Change(ConditionalRecordUpdate::Claim)
         };
         vec![
             claim,
             AgentEffect::CheckPrimary(epoch),
             AgentEffect::LaunchLeader(epoch),
-            AgentEffect::Change(CatalogRecordUpdate::Address),
+            AgentEffect::Change(ConditionalRecordUpdate::Address),
         ]
     }
 
@@ -259,7 +262,7 @@ impl Simulation {
         let copy = [
             AgentEffect::Copy(from),
             AgentEffect::StopEngine,
-            AgentEffect::Change(CatalogRecordUpdate::Anew),
+            AgentEffect::Change(ConditionalRecordUpdate::Anew),
             AgentEffect::TakeFresh(epoch),
         ];
         let first = self
@@ -275,7 +278,7 @@ impl Simulation {
         };
         vec![
             AgentEffect::StopEngine,
-            AgentEffect::Change(CatalogRecordUpdate::State(CopyLifecycleState::Building)),
+            AgentEffect::Change(ConditionalRecordUpdate::State(CopyLifecycleState::Building)),
             AgentEffect::Rewind(from),
             AgentEffect::Mark(facts.lineage.epoch.0, false),
         ]
@@ -290,10 +293,12 @@ impl Simulation {
         let epoch = topology.epoch.0;
         self.nodes[node].agent.engine = self.nodes[node].engine.as_ref().map(|e| e.run);
         if !topology.is_serving() {
-            return vec![AgentEffect::Change(CatalogRecordUpdate::Serving(epoch))];
+            return vec![AgentEffect::Change(ConditionalRecordUpdate::Serving(epoch))];
         }
         if !topology.is_followable() {
-            return vec![AgentEffect::Change(CatalogRecordUpdate::Followable(epoch))];
+            return vec![AgentEffect::Change(ConditionalRecordUpdate::Followable(
+                epoch,
+            ))];
         }
         self.reconcile_sync_standby(node, database)
     }
@@ -354,7 +359,7 @@ impl Simulation {
             AgentEffect::Fence(false),
         ];
         let deny = [
-            AgentEffect::Change(CatalogRecordUpdate::NotInSync(epoch)),
+            AgentEffect::Change(ConditionalRecordUpdate::NotInSync(epoch)),
             AgentEffect::Denied,
         ];
         match (step, standby) {
@@ -376,14 +381,14 @@ impl Simulation {
             (SyncReplicationStep::DeclareInSync, Some(standby))
                 if rules.forget_unknown_declaration =>
             {
-                vec![AgentEffect::Change(CatalogRecordUpdate::InSync(
+                vec![AgentEffect::Change(ConditionalRecordUpdate::InSync(
                     epoch, standby,
                 ))]
             }
             (SyncReplicationStep::DeclareInSync, Some(standby)) => {
                 vec![
                     AgentEffect::Promised,
-                    AgentEffect::Change(CatalogRecordUpdate::InSync(epoch, standby)),
+                    AgentEffect::Change(ConditionalRecordUpdate::InSync(epoch, standby)),
                 ]
             }
             (SyncReplicationStep::DeclareNotInSync, _) if rules.stop_before_declaring => {
@@ -425,7 +430,7 @@ impl Simulation {
             silent_for: Duration::from_millis(now - since),
             fresh: RecopyState::None,
         });
-        let (RecopyStep::Copy, Some((from, facts))) = (step, upstream) else {
+        let (RecopyDecision::Copy, Some((from, facts))) = (step, upstream) else {
             return Vec::new();
         };
         let mut effects = self.copy_afresh(from, facts.lineage.epoch.0);

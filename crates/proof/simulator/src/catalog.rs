@@ -5,8 +5,8 @@ use quorate_base::Revision;
 use quorate_control::{CatalogKeyValueMap, SessionTable, Txn, TxnOutcome};
 use tokio::time::Instant;
 
+use crate::database_record::{DatabaseCatalogRecord, ID, NODES, database};
 use crate::node::{CatalogLeaderState, NodeClockTime};
-use crate::record::{DatabaseCatalogRecord, ID, NODES, database};
 use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// How long voters wait for a silent leader before they elect another.

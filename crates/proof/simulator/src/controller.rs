@@ -10,7 +10,7 @@ use quorate_rds::decide::second_standby::{
 };
 use quorate_rds::model::{DesiredInstanceState, QueuedInstanceOperation};
 
-use crate::record::{DatabaseCatalogRecord, NODES, database, index_of, node_id};
+use crate::database_record::{DatabaseCatalogRecord, NODES, database, index_of, node_id};
 use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// Interval between the controller's polls.

@@ -1,16 +1,16 @@
 //! An agent's actions on its disk, its engine and the catalog, one effect at a time: a node can die between any two.
 
 use quorate_base::Epoch;
-use quorate_rds::decide::replication_stream::{
-    RecopyInputs, RecopyState, RecopyStep, STREAM_TIMEOUT, decide_stream,
+use quorate_rds::decide::follower_recopy::{
+    RecopyDecision, RecopyInputs, RecopyState, STREAM_TIMEOUT, decide_stream,
 };
 use quorate_rds::model::TopologyRole;
 
+use crate::database_record::{database, node_id};
 use crate::disk::{CopyMarkerFile, SimulatedWal};
 use crate::engine::{EngineExit, SimulatedEngine, SyncStandbySetting};
-use crate::invariants::InvariantViolation;
-use crate::record::{database, node_id};
-use crate::record_update::CatalogRecordUpdate;
+use crate::history_and_violations::InvariantViolation;
+use crate::record_update::ConditionalRecordUpdate;
 use crate::simulation::{Simulation, SimulationEvent};
 
 /// How long a node's agent waits for its database engine in one action, such as enabling synchronous replication.
@@ -27,7 +27,7 @@ pub(crate) enum AgentEffect {
     HeldUp(u64),
     /// Refreshes the agent's catalog view to the latest committed state.
     Newest,
-    Change(CatalogRecordUpdate),
+    Change(ConditionalRecordUpdate),
     /// The agent continues only if the latest catalog state says that its node is the primary at this epoch.
     CheckPrimary(u64),
     /// Removes this node's database copy, if the latest catalog state no longer needs it.
@@ -218,7 +218,7 @@ impl Simulation {
             silent_for: STREAM_TIMEOUT,
             fresh: RecopyState::Whole,
         });
-        if step == RecopyStep::Take {
+        if step == RecopyDecision::Take {
             return EffectOutcome::Next(1);
         }
         self.nodes[node].disk.fresh = None;
@@ -312,7 +312,8 @@ impl Simulation {
             return EffectOutcome::Failed;
         };
         let standby = topology.standby().filter(|_| topology.in_sync);
-        let standby = standby.map(|(id, member)| (crate::record::index_of(id), member.incarnation));
+        let standby =
+            standby.map(|(id, member)| (crate::database_record::index_of(id), member.incarnation));
         let mut engine = SimulatedEngine::new(0, true, epoch, None);
         engine.sync_named = standby.map(|(index, _)| SyncStandbySetting::Standby(index));
         engine.sync = engine.sync_named.filter(|_| !self.rules.waits_late);

@@ -3,9 +3,9 @@
 use quorate_control::Txn;
 use quorate_rds::model::QueuedInstanceOperation;
 
+use crate::database_record::{NODES, database, index_of};
 use crate::engine::EngineExit;
 use crate::node::AgentState;
-use crate::record::{NODES, database, index_of};
 use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// An injected fault that lasts until the simulation heals it.

@@ -1,7 +1,7 @@
 //! Injects faults into one host while all database copies are healthy: its disk is rolled back or damaged, or its catalog view stalls.
 
-use crate::invariants::InvariantViolation;
-use crate::record::{NODES, database, index_of};
+use crate::database_record::{NODES, database, index_of};
+use crate::history_and_violations::InvariantViolation;
 use crate::run::{RECOVERY_MS, is_complete, state_of};
 use crate::simulation::Simulation;
 

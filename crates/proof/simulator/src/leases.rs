@@ -3,9 +3,9 @@
 
 use quorate_control::{CatalogKeyValueMap, NodeStatusReports};
 
+use crate::database_record::node_id;
 use crate::engine::EngineExit;
 use crate::node::NodeClockTime;
-use crate::record::node_id;
 use crate::simulation::{Simulation, SimulationEvent};
 
 impl Simulation {

@@ -10,15 +10,15 @@
 mod agent;
 mod catalog;
 mod controller;
+mod database_record;
 mod disk;
 mod effects;
 mod engine;
 mod faults;
+mod history_and_violations;
 mod host_faults;
-mod invariants;
 mod leases;
 mod node;
-mod record;
 mod record_update;
 mod replication;
 mod run;
@@ -26,6 +26,6 @@ mod simulation;
 mod switches;
 mod writers;
 
-pub use invariants::InvariantViolation;
+pub use history_and_violations::InvariantViolation;
 pub use run::{RunResult, run_seed};
 pub use switches::SimulationSwitches;

@@ -4,19 +4,19 @@ use std::net::SocketAddr;
 
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{
-    CatalogKeyValueMap, DiskRollback, RollbackCounter, StoredRecord, Txn, TxnOutcome,
+    CatalogKeyValueMap, DiskRollback, DiskRollbackCounter, StoredRecord, Txn, TxnOutcome,
 };
 use quorate_rds::model::{CopyLifecycleState, LostCommitsEvidence};
 
+use crate::database_record::{DatabaseCatalogRecord, database, node_id};
 use crate::effects::{AgentEffect, PATIENCE_MS};
-use crate::record::{DatabaseCatalogRecord, database, node_id};
 use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// Maximum attempts at a compare-and-set of the catalog record, when other writers keep coming first.
 const CHANGE_ATTEMPTS_MAX: u32 = 16;
 /// A node's update of the database's catalog record, conditional on the version that it read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum CatalogRecordUpdate {
+pub(crate) enum ConditionalRecordUpdate {
     State(CopyLifecycleState),
     Address,
     /// Rewrites the catalog record unchanged, so that every pending compare-and-set on an older revision fails.
@@ -51,8 +51,8 @@ impl Simulation {
         };
         let record = changed(&stored, node, change, UnixMillis(self.now));
         let insists = match change {
-            CatalogRecordUpdate::Claim => true,
-            CatalogRecordUpdate::NotInSync(_) => !self.rules.forget_unknown_declaration,
+            ConditionalRecordUpdate::Claim => true,
+            ConditionalRecordUpdate::NotInSync(_) => !self.rules.forget_unknown_declaration,
             _ => false,
         };
         if record == stored.record && !insists {
@@ -70,7 +70,7 @@ impl Simulation {
             until: 0,
         };
         match (change, self.region.leader) {
-            (CatalogRecordUpdate::InSync(_, (standby, _)), Some(_))
+            (ConditionalRecordUpdate::InSync(_, (standby, _)), Some(_))
                 if self.should_inject_fault(80) =>
             {
                 let late = self.inject_at_sync_declaration(node, standby);
@@ -91,10 +91,10 @@ impl Simulation {
     fn proceed(&mut self, node: usize) {
         let turn = self.next_turn(node);
         match self.nodes[node].agent.queue.pop_front() {
-            Some(AgentEffect::Change(CatalogRecordUpdate::RolledBack)) => {
+            Some(AgentEffect::Change(ConditionalRecordUpdate::RolledBack)) => {
                 self.nodes[node].has_older_disk = false
             }
-            Some(AgentEffect::Change(CatalogRecordUpdate::ShortLog)) => {
+            Some(AgentEffect::Change(ConditionalRecordUpdate::ShortLog)) => {
                 self.nodes[node].has_short_log = false
             }
             _ => {}
@@ -129,46 +129,46 @@ impl Simulation {
 fn changed(
     stored: &StoredRecord<DatabaseCatalogRecord>,
     node: usize,
-    change: CatalogRecordUpdate,
+    change: ConditionalRecordUpdate,
     now: UnixMillis,
 ) -> DatabaseCatalogRecord {
     let mut record = stored.record.clone();
     let topology = &mut record.topology;
     let own = node_id(node);
     match change {
-        CatalogRecordUpdate::State(state) => topology.set_state(&own, state, now),
-        CatalogRecordUpdate::Address => {
+        ConditionalRecordUpdate::State(state) => topology.set_state(&own, state, now),
+        ConditionalRecordUpdate::Address => {
             let port = 5_000 + u16::try_from(node).unwrap_or_default();
             topology.set_address(&own, SocketAddr::from(([127, 0, 0, 1], port)));
         }
-        CatalogRecordUpdate::Claim => {}
-        CatalogRecordUpdate::ShortLog => topology.fall_behind(&own, LostCommitsEvidence::Log),
-        CatalogRecordUpdate::RolledBack => {
-            let found = RollbackCounter::default();
+        ConditionalRecordUpdate::Claim => {}
+        ConditionalRecordUpdate::ShortLog => topology.fall_behind(&own, LostCommitsEvidence::Log),
+        ConditionalRecordUpdate::RolledBack => {
+            let found = DiskRollbackCounter::default();
             topology.note_rollback(
                 &own,
                 DiskRollback {
                     found,
-                    expected: RollbackCounter { count: 1, ..found },
+                    expected: DiskRollbackCounter { count: 1, ..found },
                 },
             );
         }
-        CatalogRecordUpdate::Anew => {
+        ConditionalRecordUpdate::Anew => {
             let present = topology.members.get(&own).map(|m| m.incarnation);
             if let Some(present) = present {
                 topology.begin_incarnation(&own, present, now);
             }
         }
-        CatalogRecordUpdate::Serving(epoch) => {
+        ConditionalRecordUpdate::Serving(epoch) => {
             topology.serve(&own, Epoch(epoch));
         }
-        CatalogRecordUpdate::Followable(epoch) => topology.become_followable(Epoch(epoch)),
-        CatalogRecordUpdate::Down(epoch) => topology.report_down(&own, Epoch(epoch)),
-        CatalogRecordUpdate::InSync(epoch, (standby, incarnation)) => {
+        ConditionalRecordUpdate::Followable(epoch) => topology.become_followable(Epoch(epoch)),
+        ConditionalRecordUpdate::Down(epoch) => topology.report_down(&own, Epoch(epoch)),
+        ConditionalRecordUpdate::InSync(epoch, (standby, incarnation)) => {
             let boot = (&node_id(standby), incarnation);
             topology.declare_in_sync(&own, Epoch(epoch), boot);
         }
-        CatalogRecordUpdate::NotInSync(epoch) => topology.withdraw_in_sync(Epoch(epoch)),
+        ConditionalRecordUpdate::NotInSync(epoch) => topology.withdraw_in_sync(Epoch(epoch)),
     }
     record
 }

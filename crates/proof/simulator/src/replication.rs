@@ -1,8 +1,8 @@
 //! Simulates streaming replication between database engines. Connections are numbered, and messages of older connections are
 //! dropped.
 
+use crate::database_record::NODES;
 use crate::engine::{ReplicaConnectionState, SyncStandbySetting};
-use crate::record::NODES;
 use crate::simulation::{Simulation, SimulationEvent};
 
 /// The idle timeout at both ends of a replication stream.

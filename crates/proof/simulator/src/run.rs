@@ -2,8 +2,8 @@
 
 use quorate_rds::model::{CopyLifecycleState, InstanceTopology};
 
-use crate::invariants::InvariantViolation;
-use crate::record::{database, index_of};
+use crate::database_record::{database, index_of};
+use crate::history_and_violations::InvariantViolation;
 use crate::simulation::Simulation;
 use crate::switches::SimulationSwitches;
 

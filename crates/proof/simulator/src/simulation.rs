@@ -8,11 +8,11 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::catalog::SimulatedCatalog;
+use crate::database_record::NODES;
 use crate::engine::SyncStandbySetting;
 use crate::faults::Fault;
-use crate::invariants::RecordedHistory;
+use crate::history_and_violations::HistoryAndViolations;
 use crate::node::{NodeClockTime, SimulatedNode};
-use crate::record::NODES;
 use crate::switches::SimulationSwitches;
 
 #[derive(Debug, Clone)]
@@ -143,7 +143,7 @@ pub(crate) struct Simulation {
     pub(crate) taken_for_ended: [u64; NODES],
     /// Whether faults are being injected.
     pub(crate) faulty: bool,
-    pub(crate) observed: RecordedHistory,
+    pub(crate) observed: HistoryAndViolations,
     /// A counter that supplies unique ids for engine processes and connections.
     pub(crate) serial: u64,
     queue: BinaryHeap<Reverse<(u64, u64)>>,
@@ -170,7 +170,7 @@ impl Simulation {
             ended: [None; NODES],
             taken_for_ended: [0; NODES],
             faulty: true,
-            observed: RecordedHistory::default(),
+            observed: HistoryAndViolations::default(),
             serial: 0,
             queue: BinaryHeap::new(),
             events: BTreeMap::new(),

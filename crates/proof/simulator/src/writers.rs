@@ -3,7 +3,7 @@
 use quorate_oracle::WriteId;
 use quorate_oracle::durability::WriteOutcome;
 
-use crate::record::{NODES, database, index_of};
+use crate::database_record::{NODES, database, index_of};
 use crate::simulation::{Simulation, SimulationEvent};
 
 impl Simulation {

@@ -28,7 +28,7 @@ pub(crate) enum SegmentLogEntry {
 
 /// The state, pages and log records that a simulated segment recovers from its disk at startup.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RecoveredSegment {
+pub(crate) struct SegmentStateFromDisk {
     pub(crate) state: SegmentProtocolState,
     pub(crate) base: Lsn,
     pub(crate) pages: SegmentPages,
@@ -39,7 +39,7 @@ pub(crate) struct RecoveredSegment {
 /// The synced on-disk state of one volume segment.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SegmentDisk {
-    checkpoint: RecoveredSegment,
+    checkpoint: SegmentStateFromDisk,
     log: Vec<SegmentLogEntry>,
 }
 
@@ -56,7 +56,7 @@ impl SegmentDisk {
     }
 
     /// Recovers the simulated segment's content by replaying its log over its last checkpoint.
-    pub(crate) fn content(&self) -> RecoveredSegment {
+    pub(crate) fn content(&self) -> SegmentStateFromDisk {
         let mut content = self.checkpoint.clone();
         for entry in &self.log {
             content.apply(entry);
@@ -81,7 +81,7 @@ impl SegmentDisk {
     }
 }
 
-impl RecoveredSegment {
+impl SegmentStateFromDisk {
     fn apply(&mut self, entry: &SegmentLogEntry) {
         match entry {
             SegmentLogEntry::Record(record) => {

@@ -14,15 +14,15 @@
 mod catalog;
 mod checks;
 mod controller;
+mod database_host;
 mod disk;
 mod faults;
 mod ground_truth;
-mod host;
 mod injected_bugs;
 mod message;
 mod network;
 mod node;
-mod page_holder_selection;
+mod page_keeping_segments;
 mod reader;
 mod recovery_driver;
 mod rng;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_volume::protocol::{
-    AppendMessage, GroupIndex, GroupMembership, Lsn, SegmentPagesAction, VolumeEpoch,
+    AppendMessage, GroupIndex, GroupMembership, Lsn, PageMaterializationAction, VolumeEpoch,
     WriterRequestEpochs,
 };
 
@@ -219,7 +219,7 @@ impl SimulatedStorageNode {
 struct TargetSegment {
     place: SegmentAddress,
     boot: u64,
-    duty: SegmentPagesAction,
+    duty: PageMaterializationAction,
 }
 
 /// Handles a message for a volume segment. Returns the log entries to sync, and the reply.

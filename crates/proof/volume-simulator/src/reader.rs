@@ -12,7 +12,7 @@ use crate::message::{MessageBody, PageReadReply, PageReadRequest, SegmentAddress
 use crate::shared_state::SimulationState;
 
 #[derive(Debug)]
-struct SegmentQuorumPoll {
+struct ReaderOpenAttempt {
     memberships: BTreeMap<GroupIndex, GroupMembership>,
     answers: BTreeMap<GroupIndex, BTreeMap<u32, SealedSegmentReport>>,
     /// The highest LSN that was acknowledged before the reader began to open its snapshot (view) of the volume. That snapshot must
@@ -41,7 +41,7 @@ struct OpenReadView {
 enum ReaderPhase {
     #[default]
     Idle,
-    Looking(SegmentQuorumPoll),
+    Looking(ReaderOpenAttempt),
     Viewing(OpenReadView),
 }
 
@@ -100,7 +100,7 @@ impl SimulatedReader {
         let memberships = stage.catalog.groups.clone();
         ask_all(self.view, &memberships, stage);
         let is_intact = stage.damaged.is_empty();
-        self.role = ReaderPhase::Looking(SegmentQuorumPoll {
+        self.role = ReaderPhase::Looking(ReaderOpenAttempt {
             memberships,
             answers: BTreeMap::new(),
             acknowledged: stage.ledger.acknowledged_max(),

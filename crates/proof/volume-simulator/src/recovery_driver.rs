@@ -1,7 +1,7 @@
 //! Drives a new writer's recovery of the volume (`VolumeRecovery`): resends its requests, and starts over after a timeout.
 
 use quorate_volume::protocol::{
-    GroupSizes, RecoveryRequest, SealedSegmentReport, SegmentRejection, TruncationHistory,
+    GroupSizes, SealedSegmentReport, SegmentRecoveryRequest, SegmentRejection, TruncationHistory,
     VolumeEpoch, VolumeRecovery, WriterRequestEpochs, WriterStateMachine,
 };
 
@@ -45,8 +45,8 @@ impl RecoveryDriver {
             }
             let to = SegmentAddress { group, copy };
             let body = match wanted {
-                RecoveryRequest::Seal(epochs) => MessageBody::Seal { to, epochs },
-                RecoveryRequest::Adopt(message) => MessageBody::Adopt { to, message },
+                SegmentRecoveryRequest::Seal(epochs) => MessageBody::Seal { to, epochs },
+                SegmentRecoveryRequest::Adopt(message) => MessageBody::Adopt { to, message },
             };
             stage.send(to, body);
         }
@@ -74,8 +74,8 @@ impl RecoveryDriver {
     fn poll_decision(&mut self, stage: &mut SimulationState) {
         let wanted = self.opening.wanted();
         let decided = wanted.into_iter().find_map(|(_, _, wanted)| match wanted {
-            RecoveryRequest::Adopt(adopt) => Some(adopt.history),
-            RecoveryRequest::Seal(_) => None,
+            SegmentRecoveryRequest::Adopt(adopt) => Some(adopt.history),
+            SegmentRecoveryRequest::Seal(_) => None,
         });
         let Some(history) = decided else { return };
         self.is_decided = true;
@@ -89,7 +89,7 @@ impl RecoveryDriver {
         stage.ledger.decided.insert(self.epoch, history);
         if stage.rules.writes_before_adoption {
             for (group, copy, wanted) in self.opening.wanted() {
-                if let RecoveryRequest::Adopt(adopt) = wanted {
+                if let SegmentRecoveryRequest::Adopt(adopt) = wanted {
                     self.opening.adopted(group, copy, adopt.tail);
                 }
             }

@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use quorate_volume::protocol::SegmentPagesAction;
+use quorate_volume::protocol::PageMaterializationAction;
 
 use crate::checks::InvariantViolation;
 use crate::injected_bugs::InjectedBugs;
@@ -92,7 +92,7 @@ impl Simulation {
 
     /// The latest epoch's writer, once all of its writes are acknowledged.
     fn writer(&self) -> Option<usize> {
-        let is_writer = |host: &crate::host::SimulatedDatabaseHost| {
+        let is_writer = |host: &crate::database_host::SimulatedDatabaseHost| {
             host.is_last(&self.stage) && host.session().is_some_and(|s| s.is_done())
         };
         self.hosts.iter().position(is_writer)
@@ -113,7 +113,8 @@ impl Simulation {
                     let has_pages = |node: &usize| {
                         matches!(
                             self.nodes[*node].duty(*place),
-                            SegmentPagesAction::Coalesce | SegmentPagesAction::RelyOn(_)
+                            PageMaterializationAction::Coalesce
+                                | PageMaterializationAction::RelyOn(_)
                         )
                     };
                     node.is_some_and(has_pages)

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{
-    ChangesToPersist, GossipPullMessage, Lsn, PageId, RecordLogPosition, RedoRecord,
-    SealedSegmentReport, SegmentPagesAction, SegmentProtocolState, SegmentStateMachine,
+    ChangesToPersist, GossipPullMessage, Lsn, PageId, PageMaterializationAction, RedoRecord,
+    RedoRecordHeader, SealedSegmentReport, SegmentProtocolState, SegmentStateMachine,
     WriterRequestEpochs,
 };
 
-use crate::disk::{RecoveredSegment, SegmentLogEntry};
+use crate::disk::{SegmentLogEntry, SegmentStateFromDisk};
 use crate::injected_bugs::InjectedBugs;
 use crate::message::{GossipReply, PageReadReply, PageReadRequest};
 
@@ -32,7 +32,7 @@ pub(crate) struct RunningSegment {
 }
 
 impl RunningSegment {
-    pub(crate) fn start(content: RecoveredSegment) -> RunningSegment {
+    pub(crate) fn start(content: SegmentStateFromDisk) -> RunningSegment {
         let headers = content.records.values().map(|record| record.header);
         RunningSegment {
             segment: SegmentStateMachine::restore(content.state.clone(), content.base, headers),
@@ -157,10 +157,10 @@ impl RunningSegment {
     pub(crate) fn pulled(
         &mut self,
         followers: GossipReply,
-        duty: SegmentPagesAction,
+        duty: PageMaterializationAction,
         rules: InjectedBugs,
     ) -> Vec<SegmentLogEntry> {
-        let headers: Vec<RecordLogPosition> = followers.records.iter().map(|r| r.header).collect();
+        let headers: Vec<RedoRecordHeader> = followers.records.iter().map(|r| r.header).collect();
         let stored = self.segment.pulled(
             followers.history.as_ref(),
             headers.iter(),
@@ -168,9 +168,9 @@ impl RunningSegment {
         );
         let mut entries = self.store(&stored, &followers.records, rules);
         let is_of_use = |(base, _): &(Lsn, SegmentPages)| match duty {
-            SegmentPagesAction::Coalesce => *base > self.segment.scl(),
-            SegmentPagesAction::Fetch => *base >= self.base && !rules.stays_without_pages,
-            SegmentPagesAction::RelyOn(_) | SegmentPagesAction::Wait => false,
+            PageMaterializationAction::Coalesce => *base > self.segment.scl(),
+            PageMaterializationAction::Fetch => *base >= self.base && !rules.stays_without_pages,
+            PageMaterializationAction::RelyOn(_) | PageMaterializationAction::Wait => false,
         };
         if let Some((base, pages)) = followers.pages.filter(is_of_use) {
             if !rules.without_page_holders {
@@ -184,7 +184,7 @@ impl RunningSegment {
     }
 
     pub(crate) fn read(&self, read: &PageReadRequest, rules: InjectedBugs) -> PageReadReply {
-        let of_view = RecordLogPosition {
+        let of_view = RedoRecordHeader {
             lsn: read.at,
             previous: Lsn(0),
             epoch: read.epoch,

@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
-use quorate_volume::protocol::{GroupIndex, PageId, SegmentPagesAction, VolumeEpoch};
+use quorate_volume::protocol::{GroupIndex, PageId, PageMaterializationAction, VolumeEpoch};
 
 use crate::catalog::SimulatedCatalog;
 use crate::checks::{copy_is_intact, page_is_right};
+use crate::database_host::SimulatedDatabaseHost;
 use crate::ground_truth::GroundTruth;
-use crate::host::SimulatedDatabaseHost;
 use crate::injected_bugs::InjectedBugs;
 use crate::message::{ActorIndex, MessageBody, SegmentAddress};
 use crate::network::SimulatedNetwork;
@@ -331,7 +331,7 @@ impl Simulation {
                 self.stage.counts.coalesced += 1;
                 self.check_copy(node, place);
             }
-            let wants_pages = self.nodes[node].duty(place) == SegmentPagesAction::Fetch;
+            let wants_pages = self.nodes[node].duty(place) == PageMaterializationAction::Fetch;
             let lacks = wants_pages || self.nodes[node].copies[&place].segment.lacks_records();
             let peers = self.stage.members(place.group);
             let asks = match (lacks, self.stage.is_quiet) {

@@ -8,7 +8,7 @@ use super::RegionOutputArgs;
 
 /// Options of `copies`.
 #[derive(Debug, Args)]
-pub(crate) struct CopiesArgs {
+pub(crate) struct CopyRepairArgs {
     /// A DB instance, cluster, table or cache, or `catalog`; KIND/NAME where a name is shared
     pub(crate) resource: String,
     /// Replace this node's copy with a fresh one from the others; the old one is retired

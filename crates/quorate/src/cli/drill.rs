@@ -89,7 +89,7 @@ pub(crate) struct DynamoDbDrillArgs {
 
 /// A fault, or the word `none`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct OptionalFaultArg(pub(crate) Option<quorate_drills::InjectedZoneFault>);
+pub(crate) struct OptionalFaultArg(pub(crate) Option<quorate_drills::DrillFaultKind>);
 
 impl std::str::FromStr for OptionalFaultArg {
     type Err = String;
@@ -99,7 +99,7 @@ impl std::str::FromStr for OptionalFaultArg {
             return Ok(OptionalFaultArg(None));
         }
         match text.parse()? {
-            quorate_drills::InjectedZoneFault::KillEngine => {
+            quorate_drills::DrillFaultKind::KillEngine => {
                 Err(String::from("a DynamoDB table has no engine to kill"))
             }
             fault => Ok(OptionalFaultArg(Some(fault))),
@@ -122,8 +122,8 @@ pub(crate) struct MultiAzDrillArgs {
     #[arg(long, value_name = "ENGINE", default_value_t)]
     pub(crate) engine: quorate_drills::DrillEngine,
     /// The fault to inject at the primary: kill-zone, kill-node, kill-engine, pause-zone or pause-node
-    #[arg(long, value_name = "FAULT", default_value_t = quorate_drills::InjectedZoneFault::KillZone)]
-    pub(crate) fault: quorate_drills::InjectedZoneFault,
+    #[arg(long, value_name = "FAULT", default_value_t = quorate_drills::DrillFaultKind::KillZone)]
+    pub(crate) fault: quorate_drills::DrillFaultKind,
     /// Seconds that clients write before the fault, that the fault lasts, and that clients write at the end
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=600))]
     pub(crate) seconds: u64,

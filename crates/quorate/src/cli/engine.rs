@@ -15,7 +15,7 @@ pub(crate) struct EngineArgs {
 
 /// Options that select the host's data folder and configuration.
 #[derive(Debug, Args)]
-pub(crate) struct EngineFolderOptions {
+pub(crate) struct HostFolderAndConfigOptions {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Configuration file (TOML)
@@ -29,7 +29,7 @@ pub(crate) enum EngineCommand {
     /// List the engines that nodes on this host can run
     List {
         #[command(flatten)]
-        host: EngineFolderOptions,
+        host: HostFolderAndConfigOptions,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -45,7 +45,7 @@ pub(crate) enum EngineCommand {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        host: EngineFolderOptions,
+        host: HostFolderAndConfigOptions,
     },
 }
 
@@ -72,7 +72,7 @@ pub(crate) struct EngineAddArgs {
     #[arg(long)]
     pub(crate) no_trial: bool,
     #[command(flatten)]
-    pub(crate) host: EngineFolderOptions,
+    pub(crate) host: HostFolderAndConfigOptions,
 }
 
 /// An engine and its version.

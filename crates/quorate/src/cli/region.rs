@@ -11,7 +11,7 @@ use crate::cli::DataFolderOption;
 
 /// Options of `region`.
 #[derive(Debug, Args)]
-pub(crate) struct RegionArgs {
+pub(crate) struct RegionCommandArgs {
     #[command(subcommand)]
     pub(crate) command: RegionCommand,
 }

@@ -189,7 +189,7 @@ pub(crate) struct GatewayArgs {
 
 /// Options of `host`.
 #[derive(Debug, Args)]
-pub(crate) struct HostArgs {
+pub(crate) struct HostCommandArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Create a region over these hosts, this one first, and print a line to paste on each other one

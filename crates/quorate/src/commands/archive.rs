@@ -13,7 +13,8 @@ use quorate_installation::host_setup::load_config;
 use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_rds::model::reported_name;
 use quorate_recovery::{
-    CatalogBackup, ListedBackup, fetch_backup, flush, keys_of_copies, read_key, verify_backup,
+    CatalogBackup, ListedResourceBackup, fetch_backup, flush, keys_of_copies, read_key,
+    verify_backup,
 };
 
 use crate::cli::BackupsArgs;
@@ -31,7 +32,7 @@ struct TimelineListingRow {
 #[derive(Serialize)]
 struct ArchivedBackupRow {
     #[serde(flatten)]
-    listed: ListedBackup,
+    listed: ListedResourceBackup,
     /// The first fault that `--verify` found.
     damage: Option<String>,
 }
@@ -214,7 +215,7 @@ async fn fetch(
     wanted: &str,
     args: &BackupsArgs,
 ) -> anyhow::Result<()> {
-    let is_wanted = |ListedBackup { kind, backup, .. }: &ListedBackup| {
+    let is_wanted = |ListedResourceBackup { kind, backup, .. }: &ListedResourceBackup| {
         let name = backup.name.as_deref().map(reported_name);
         name.is_some_and(|name| {
             backup.id == wanted

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use quorate_cloudtrail::{AuditLookupFilter, user_name};
-use quorate_wire::client::text;
+use quorate_wire::in_process_client::text;
 
 use crate::cli::AuditArgs;
 use crate::output::{print_json, print_table};

@@ -2,9 +2,9 @@
 
 use quorate_base::UnixMillis;
 
-use crate::backup_status::{self, BackupStatusRow};
 use crate::cli::BackupsArgs;
 use crate::output::{print_json, print_table};
+use crate::restorability_status::{self, BackupStatusRow};
 
 /// Shows the automated backups of instances, clusters and tables.
 pub(crate) async fn show_backups(args: BackupsArgs) -> anyhow::Result<()> {
@@ -13,7 +13,7 @@ pub(crate) async fn show_backups(args: BackupsArgs) -> anyhow::Result<()> {
     }
     let mut rows = Vec::new();
     for region in args.show.follow_regions()? {
-        rows.extend(backup_status::rows(&region).await?);
+        rows.extend(restorability_status::rows(&region).await?);
     }
     if args.show.json {
         return print_json(&rows);

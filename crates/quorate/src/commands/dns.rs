@@ -10,11 +10,11 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 
 use quorate_control::{Endpoint, NAME_DOMAINS, configuration_alias, endpoint_name};
-use quorate_gateway::dns::{ResolverMechanism, remove_hosts};
+use quorate_gateway::dns::{EndpointNameResolution, remove_hosts};
 use quorate_installation::layout::{DataFolder, RunningProcessRecord};
 use quorate_installation::region_clients::GatewayRegionClients;
 
-use crate::cli::{DnsArgs, DnsMechanism};
+use crate::cli::{DnsMechanism, DnsResolverSetupArgs};
 use crate::output::{print_table, say};
 
 const HOSTS: &str = "/etc/hosts";
@@ -24,7 +24,7 @@ const RESOLVED: &str = "/etc/systemd/resolved.conf.d/quorate.conf";
 const RESOLVED_RUNS: &str = "/run/systemd/resolve/stub-resolv.conf";
 
 /// Lists the endpoints' DNS names, sets this host up to resolve them, or undoes that setup.
-pub(crate) async fn dns(args: &DnsArgs) -> anyhow::Result<()> {
+pub(crate) async fn dns(args: &DnsResolverSetupArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     if args.remove {
         return remove(&layout);
@@ -102,17 +102,20 @@ fn install(
                 std::fs::set_permissions(path, Permissions::from_mode(mode))?;
             }
             restart_resolved()?;
-            (ResolverMechanism::Resolver, format!("Wrote {RESOLVED}."))
+            (
+                EndpointNameResolution::Resolver,
+                format!("Wrote {RESOLVED}."),
+            )
         }
         DnsMechanism::Hosts => {
             let file = std::fs::OpenOptions::new().append(true).open(HOSTS);
             file.with_context(|| format!("cannot write {HOSTS}: run this command as root"))?;
             let done =
                 format!("The gateway keeps the names in {HOSTS}, if it has write permission.");
-            (ResolverMechanism::Hosts(PathBuf::from(HOSTS)), done)
+            (EndpointNameResolution::Hosts(PathBuf::from(HOSTS)), done)
         }
         DnsMechanism::Own => (
-            ResolverMechanism::Resolver,
+            EndpointNameResolution::Resolver,
             format!("Configure your resolver to ask {server}."),
         ),
     };

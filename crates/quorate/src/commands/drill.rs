@@ -11,14 +11,14 @@ use serde::Serialize;
 use quorate_drills::{
     AutoScalingVerdict, DrillRegion, DynamoDbDrillConfig, DynamoDbVerdict, EXIT_NOT_RUN,
     FalseFailoverVerdict, GlobalTableDrillConfig, GlobalTableVerdict, MultiAzDrillConfig,
-    MultiAzVerdict, RegionLossVerdict, WorkloadConfig, run_calm, run_dynamodb, run_global,
+    MultiAzVerdict, RegionLossImpact, WorkloadConfig, run_calm, run_dynamodb, run_global,
     run_lost_region, run_multi_az, run_scaling,
 };
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_live::drill::{
-    AuroraDrillRegion, BackgroundLoad, FalseFailoverFixture, InstanceDrillRegion, LiveGlobalTable,
-    LiveRegionPair, LiveTable, TemporaryRegion, ZoneFaultInjector,
+    AuroraDrillRegion, BackgroundMachineLoad, FalseFailoverDrillSetup, InstanceDrillRegion,
+    LiveGlobalTable, LiveRegionPair, LiveTable, TemporaryRegion, ZoneFaultInjector,
 };
 
 use crate::cli::{
@@ -46,7 +46,7 @@ pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
         DrillCommand::Region(args) => {
             let run = async |layout: DataFolder| lost_region(&layout, &args).await;
             let verdict = in_region(args.own.then_some(OWN_REGIONS), &args.data, run).await;
-            show(verdict, RegionLossVerdict::exit_status, args.json)
+            show(verdict, RegionLossImpact::exit_status, args.json)
         }
         DrillCommand::Calm(args) => {
             let run = async |layout: DataFolder| calm(&layout, &args).await;
@@ -145,13 +145,13 @@ async fn calm(
     args: &FalseFailoverDrillArgs,
 ) -> anyhow::Result<FalseFailoverVerdict> {
     let config = InstallationConfig::load(args.config.as_deref())?;
-    let region = FalseFailoverFixture::begin(layout, &config).await?;
+    let region = FalseFailoverDrillSetup::begin(layout, &config).await?;
     let faults = ZoneFaultInjector {
         layout: layout.clone(),
     };
     let verdict = async {
         let resources = region.make().await?;
-        let _noise = BackgroundLoad::start(args.beside)?;
+        let _noise = BackgroundMachineLoad::start(args.beside)?;
         let lasts = Duration::from_secs(args.seconds);
         run_calm(
             &region,
@@ -225,7 +225,7 @@ async fn global(
 async fn lost_region(
     layout: &DataFolder,
     args: &RegionLossDrillArgs,
-) -> anyhow::Result<RegionLossVerdict> {
+) -> anyhow::Result<RegionLossImpact> {
     let regions = LiveRegionPair::open(
         layout,
         &InstallationConfig::load(args.config.as_deref())?,

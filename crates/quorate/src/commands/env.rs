@@ -9,8 +9,8 @@ use anyhow::Context;
 
 use quorate_base::RegionName;
 use quorate_gateway::front_door::AdminAccessKeyRecord;
+use quorate_installation::aws_api_client::ApiClient;
 use quorate_installation::ca_bundle;
-use quorate_installation::client::ApiClient;
 use quorate_installation::host_setup::host_config;
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
 use quorate_installation::region_clients::GatewayRegionClients;

@@ -6,7 +6,7 @@ use serde::Serialize;
 use quorate_base::{AccountId, RegionName, UnixMillis};
 use quorate_cloudtrail::{AllRegionsAuditTrail, AuditEventBuilder};
 use quorate_control::{Catalog, Txn};
-use quorate_iam::{AdminAccessKeyRecord, IamDirectory, LimitedAccessKey, LimitedKeyScope};
+use quorate_iam::{AdminAccessKeyRecord, IamDirectory, IamUserAccessKey, LimitedKeyScope};
 use quorate_installation::access_keys;
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
 use quorate_installation::region_clients::GatewayRegionClients;
@@ -41,14 +41,14 @@ fn directory(regions: &[GatewayRegionClients]) -> IamDirectory {
     )
 }
 
-fn credentials_of(key: LimitedAccessKey) -> InitialAccessKey {
+fn credentials_of(key: IamUserAccessKey) -> InitialAccessKey {
     InitialAccessKey {
         access_key_id: key.id,
         secret_access_key: key.secret,
     }
 }
 
-async fn user_keys(regions: &[GatewayRegionClients]) -> anyhow::Result<Vec<LimitedAccessKey>> {
+async fn user_keys(regions: &[GatewayRegionClients]) -> anyhow::Result<Vec<IamUserAccessKey>> {
     Ok(directory(regions)
         .change(|account| Ok(account.user_keys()))
         .await?)

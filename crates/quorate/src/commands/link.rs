@@ -8,7 +8,7 @@ use quorate_control::{RegionLink, StoredRecord};
 use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_installation::region_links;
 
-use crate::cli::{LinkCommand, RegionPairArgs};
+use crate::cli::{LinkFaultCommand, RegionPairArgs};
 use crate::output::{print_json, print_table};
 
 #[derive(Serialize)]
@@ -20,14 +20,14 @@ struct LinkRow {
 }
 
 /// Lists links, or changes one.
-pub(crate) async fn link(command: LinkCommand) -> anyhow::Result<()> {
+pub(crate) async fn link(command: LinkFaultCommand) -> anyhow::Result<()> {
     match command {
-        LinkCommand::List(args) => show(&args.follow_regions()?, args.json).await,
-        LinkCommand::Cut(ends) => change(&ends, |link| link.is_cut = true).await,
-        LinkCommand::Delay { delay_ms, ends } => {
+        LinkFaultCommand::List(args) => show(&args.follow_regions()?, args.json).await,
+        LinkFaultCommand::Cut(ends) => change(&ends, |link| link.is_cut = true).await,
+        LinkFaultCommand::Delay { delay_ms, ends } => {
             change(&ends, |link| link.delay_ms = delay_ms).await
         }
-        LinkCommand::Restore(ends) => {
+        LinkFaultCommand::Restore(ends) => {
             change(&ends, |link| (link.is_cut, link.delay_ms) = (false, 0)).await
         }
     }

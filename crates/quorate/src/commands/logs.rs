@@ -10,7 +10,7 @@ use anyhow::ensure;
 use quorate_installation::region_clients::GatewayRegionClients;
 
 use crate::cli::LogsArgs;
-use crate::log_tail;
+use crate::log_locations;
 use crate::output::say;
 
 /// The polling interval when following a log.
@@ -20,15 +20,15 @@ const FOLLOW_EVERY: Duration = Duration::from_millis(300);
 pub(crate) async fn logs(args: LogsArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     // A node's own log must be readable even if this host cannot reach its region.
-    let mut logs = log_tail::find(&layout, &[], args.of.as_deref()).await?;
+    let mut logs = log_locations::find(&layout, &[], args.of.as_deref()).await?;
     if logs.is_empty() {
         let regions = GatewayRegionClients::follow_all(&layout)?;
-        logs = log_tail::find(&layout, &regions, args.of.as_deref()).await?;
+        logs = log_locations::find(&layout, &regions, args.of.as_deref()).await?;
     }
     ensure!(!logs.is_empty(), "that log does not exist yet");
     let mut at = Vec::new();
     for (name, path) in &logs {
-        let (lines, end) = log_tail::tail(path, args.lines)?;
+        let (lines, end) = log_locations::tail(path, args.lines)?;
         for line in lines {
             say(&format!("{name}  {line}"));
         }

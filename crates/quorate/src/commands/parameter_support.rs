@@ -7,7 +7,7 @@ use quorate_rds_api::request_params::{
     AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS, OTHERS,
 };
 use quorate_wire::request_parameters::{
-    ParameterListingRow, ParameterSupport, RequestParameterTable,
+    ParameterSupport, RequestParameterSupportRow, RequestParameterTable,
 };
 
 use crate::cli::ParameterSupportArgs;
@@ -29,7 +29,7 @@ pub(crate) fn members(args: &ParameterSupportArgs) -> anyhow::Result<()> {
         ));
         return Ok(());
     }
-    let is_requested = |listed: &ParameterListingRow| {
+    let is_requested = |listed: &RequestParameterSupportRow| {
         args.action
             .as_ref()
             .is_none_or(|action| action.eq_ignore_ascii_case(listed.action))
@@ -50,7 +50,7 @@ pub(crate) fn members(args: &ParameterSupportArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn row(listed: &ParameterListingRow) -> [String; 4] {
+fn row(listed: &RequestParameterSupportRow) -> [String; 4] {
     let mut fate = String::from(match listed.fate {
         ParameterSupport::ActedOn => "acted on",
         ParameterSupport::Recorded => "recorded, without effect",
@@ -76,7 +76,7 @@ fn without_effect<'t>(tables: impl Iterator<Item = &'t RequestParameterTable>) -
         "| resource | stored, but without effect |\n| --- | --- |",
     )];
     for table in tables {
-        let recorded: Vec<ParameterListingRow> = table
+        let recorded: Vec<RequestParameterSupportRow> = table
             .listing()
             .filter(|listed| listed.fate == ParameterSupport::Recorded)
             .collect();

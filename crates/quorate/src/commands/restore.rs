@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 use anyhow::{anyhow, bail, ensure};
 
 use quorate_archive::{Archive, ArchiveConfig};
-use quorate_control::{AwaitedNodes, CatalogError, CatalogWorkingCopy, ResourceRestoreStage};
+use quorate_control::{
+    CatalogError, CatalogWorkingCopy, NodesAwaitedAfterRestore, ResourceRestoreStage,
+};
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::host_setup::{InvitationIssuer, host_config};
@@ -17,7 +19,7 @@ use quorate_recovery::{
     ExpectedResourceRecovery, RegionRestoreState, RestoreOptions, flush, read_key, recreate_regions,
 };
 
-use super::host::{host_command, print_invitations};
+use super::multi_host::{host_command, print_invitations};
 use crate::cli::RestoreArgs;
 use crate::output::{print_table, say};
 use crate::shutdown;
@@ -209,7 +211,10 @@ async fn follow(
     let mut reported_at = began;
     let mut placeable_since = vec![None; resources.len()];
     loop {
-        let line = match catalog.read::<AwaitedNodes>(AwaitedNodes::ID).await {
+        let line = match catalog
+            .read::<NodesAwaitedAfterRestore>(NodesAwaitedAfterRestore::ID)
+            .await
+        {
             Ok(Some(_)) | Err(CatalogError::Unavailable(_)) => {
                 String::from("waiting for all nodes to start; `quorate logs` shows their logs")
             }

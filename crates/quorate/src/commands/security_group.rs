@@ -4,7 +4,7 @@ use serde_json::json;
 
 use quorate_installation::network_settings::read_status;
 use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_network::{NetworkStatus, SecurityGroupChange, SecurityGroupStatus};
+use quorate_network::{NetworkStatus, SecurityGroupChange, SecurityGroupUsage};
 
 use crate::cli::{RegionOutputArgs, SecurityGroupCommand, SecurityGroupSelector};
 use crate::output::{print_json, print_table, say};
@@ -78,7 +78,7 @@ async fn list(args: RegionOutputArgs) -> anyhow::Result<()> {
     }
 }
 
-fn row(group: &SecurityGroupStatus) -> [String; 3] {
+fn row(group: &SecurityGroupUsage) -> [String; 3] {
     let sources = match &group.sources {
         None => String::from("not defined: no effect"),
         Some(sources) if sources.is_empty() => String::from("only the region's hosts"),
@@ -87,7 +87,7 @@ fn row(group: &SecurityGroupStatus) -> [String; 3] {
     [group.id.clone(), sources, resources(group)]
 }
 
-fn resources(group: &SecurityGroupStatus) -> String {
+fn resources(group: &SecurityGroupUsage) -> String {
     Vec::from_iter(group.resources.iter().cloned()).join(", ")
 }
 

@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use anyhow::Context;
-use quorate_insights::{InsightsRegion, LoadOverview};
+use quorate_insights::{InsightsRegionDependencies, LoadOverview};
 
 use crate::cli::TopArgs;
 use crate::monitoring_wiring::insights_of;
@@ -42,7 +42,7 @@ pub(crate) async fn top(args: TopArgs) -> anyhow::Result<()> {
     }
 }
 
-async fn region_of(args: &TopArgs) -> anyhow::Result<InsightsRegion> {
+async fn region_of(args: &TopArgs) -> anyhow::Result<InsightsRegionDependencies> {
     let mut refusal = None;
     for region in args.show.follow_regions()?.iter().map(insights_of) {
         match region.instance(&args.instance).await {

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use quorate_base::RegionName;
 use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_rds::clusters::model::SegmentCopyProgress;
+use quorate_rds::clusters::model::SegmentRepairProgress;
 use quorate_views::status::{
     ClusterVolumeStatus, ProtectionGroupStatus, SegmentHealthState, SegmentStatus, VolumeLogStatus,
     region_volumes,
@@ -245,7 +245,7 @@ fn segment_row(segment: &SegmentStatus) -> [String; 9] {
 }
 
 /// Formats a repair's progress. The total may be unknown: a segment's peers do not count the pages beforehand.
-fn progress(repair: SegmentCopyProgress) -> String {
+fn progress(repair: SegmentRepairProgress) -> String {
     match repair.total {
         0 => format!("{} pages", repair.done),
         total => format!("{} of {total} pages", repair.done),
@@ -275,7 +275,7 @@ mod tests {
 
     #[test]
     fn progress_without_an_end_reports_what_is_done() {
-        let reported = |done, total| progress(SegmentCopyProgress { done, total });
+        let reported = |done, total| progress(SegmentRepairProgress { done, total });
         assert_eq!(reported(7, 0), "7 pages");
         assert_eq!(reported(7, 9), "7 of 9 pages");
     }

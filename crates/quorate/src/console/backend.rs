@@ -9,8 +9,8 @@ use serde_json::json;
 
 use quorate_base::{AccountId, BoxedFuture, RegionName};
 use quorate_console::{
-    ConsoleBackend, LiveState, LogTail, NodeFaultOperation, OperatorAction, ResourceCopiesRequest,
-    ResourceCopyOperation, SecurityGroupChangeRequest,
+    ConsoleBackend, FaultOrDrillAction, LiveState, LogTail, MemberRepairOperation,
+    NodeFaultOperation, ResourceCopiesRequest, SecurityGroupChangeRequest,
 };
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::control_socket_client::{ControlSocketCommand, ask_control};
@@ -22,8 +22,8 @@ use quorate_views::metrics::PrometheusExporter;
 
 use super::drills::ConsoleDrillRunner;
 use super::state_sections;
-use crate::copies::{RegionWithLiveNodes, ReplicatedResource};
-use crate::log_tail;
+use crate::copy_repair::{RegionNodeLiveness, ReplicatedResource};
+use crate::log_locations;
 
 const LOG_LINES: usize = 200;
 
@@ -56,21 +56,21 @@ impl GatewayConsoleBackend {
         }
     }
 
-    async fn carry_out(&self, action: OperatorAction, board: &LiveState) -> anyhow::Result<()> {
+    async fn carry_out(&self, action: FaultOrDrillAction, board: &LiveState) -> anyhow::Result<()> {
         let action = match action {
-            OperatorAction::Zone { zone, verb } => match verb {
+            FaultOrDrillAction::Zone { zone, verb } => match verb {
                 NodeFaultOperation::Kill => ControlSocketCommand::Kill(zone),
                 NodeFaultOperation::Start => ControlSocketCommand::Start(zone),
                 NodeFaultOperation::Pause => ControlSocketCommand::Pause(zone),
                 NodeFaultOperation::Resume => ControlSocketCommand::Resume(zone),
             },
-            OperatorAction::Node { node, verb } => ControlSocketCommand::Node(node, verb),
-            OperatorAction::Link {
+            FaultOrDrillAction::Node { node, verb } => ControlSocketCommand::Node(node, verb),
+            FaultOrDrillAction::Link {
                 ends,
                 cut,
                 delay_ms,
             } => return self.link(&ends, cut, delay_ms).await,
-            OperatorAction::Drill { kind, fault } => {
+            FaultOrDrillAction::Drill { kind, fault } => {
                 return self.drills.start(&kind, &fault, board);
             }
         };
@@ -109,31 +109,31 @@ impl GatewayConsoleBackend {
             .find(|own| *own.name() == request.region);
         let own = own.with_context(|| format!("this gateway does not serve {}", request.region))?;
         let resource = ReplicatedResource::find(
-            &[RegionWithLiveNodes::read(own, &self.account).await?],
+            &[RegionNodeLiveness::read(own, &self.account).await?],
             &request.resource,
         )
         .await?;
         Ok(match request.tool {
-            ResourceCopyOperation::List => json!(resource.rows().await?),
-            ResourceCopyOperation::Scrub => json!(resource.scrub().await),
-            ResourceCopyOperation::Rebuild(node) => json!([resource.rebuild(&node).await?]),
-            ResourceCopyOperation::ContinueFrom(node, accepts_loss) => {
+            MemberRepairOperation::List => json!(resource.rows().await?),
+            MemberRepairOperation::Scrub => json!(resource.scrub().await),
+            MemberRepairOperation::Rebuild(node) => json!([resource.rebuild(&node).await?]),
+            MemberRepairOperation::ContinueFrom(node, accepts_loss) => {
                 json!(resource.continue_from(&node, accepts_loss).await?)
             }
-            ResourceCopyOperation::Snapshot(id, name) => {
+            MemberRepairOperation::Snapshot(id, name) => {
                 json!(resource.snapshot_retired(id, &name).await?)
             }
         })
     }
 
     async fn tails(&self, of: &str) -> anyhow::Result<Vec<LogTail>> {
-        let logs = log_tail::find(&self.layout, &self.regions, Some(of)).await?;
+        let logs = log_locations::find(&self.layout, &self.regions, Some(of)).await?;
         ensure!(
             !logs.is_empty(),
             "{of} has no log on the gateway's host: it may have been deleted, or run elsewhere"
         );
         let read = |(name, path): (String, PathBuf)| {
-            let (lines, _) = log_tail::tail(&path, LOG_LINES)?;
+            let (lines, _) = log_locations::tail(&path, LOG_LINES)?;
             Ok(LogTail { name, lines })
         };
         tokio::task::spawn_blocking(move || logs.into_iter().map(read).collect()).await?
@@ -153,7 +153,7 @@ impl ConsoleBackend for GatewayConsoleBackend {
 
     fn act<'a>(
         &'a self,
-        action: OperatorAction,
+        action: FaultOrDrillAction,
         board: &'a LiveState,
     ) -> BoxedFuture<'a, Result<(), String>> {
         Box::pin(async move {
@@ -175,7 +175,7 @@ impl ConsoleBackend for GatewayConsoleBackend {
         Box::pin(async move {
             let own = self.regions.iter().find(|own| own.name() == region);
             let own = own.ok_or_else(|| format!("this gateway does not serve {region}"))?;
-            let mut rows = crate::backup_status::rows(own)
+            let mut rows = crate::restorability_status::rows(own)
                 .await
                 .map_err(|e| format!("{e:#}"))?;
             rows.retain(|row| row.id == id);

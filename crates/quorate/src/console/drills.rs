@@ -11,7 +11,7 @@ use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 
 use quorate_console::LiveState;
-use quorate_drills::{EXIT_BROKEN, EXIT_KEPT, InjectedZoneFault};
+use quorate_drills::{DrillFaultKind, EXIT_BROKEN, EXIT_KEPT};
 use quorate_installation::layout::DataFolder;
 
 const KEY: &str = "drill";
@@ -45,7 +45,7 @@ impl ConsoleDrillRunner {
 
     /// Starts a fault-injection drill in the background.
     pub(super) fn start(&self, kind: &str, fault: &str, board: &LiveState) -> anyhow::Result<()> {
-        let fault: InjectedZoneFault = fault.parse().map_err(anyhow::Error::msg)?;
+        let fault: DrillFaultKind = fault.parse().map_err(anyhow::Error::msg)?;
         let mut command = Command::new("/proc/self/exe");
         command.arg0("quorate").args(["drill", kind, "--data"]);
         command.arg(self.layout.root());

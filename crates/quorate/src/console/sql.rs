@@ -11,7 +11,7 @@ use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, id_of_cluster};
 use quorate_rds::offerings::EngineProgram;
 use quorate_wire::call_permissions::RequiredPermission;
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
 use crate::data_api_lookup::GatewayDataApiLookup;
@@ -122,7 +122,7 @@ impl DataApiLookups for ConsoleDatabaseLookup {
         _action: String,
         arn: &str,
         secret: &str,
-    ) -> Result<Vec<RequiredPermission>, ApiListenerError> {
+    ) -> Result<Vec<RequiredPermission>, ApiRequestRejection> {
         let mut needs = vec![self.database(call, arn)?.1];
         if !secret.is_empty() {
             needs.extend(self.0.secret_needs(call, secret).await?);

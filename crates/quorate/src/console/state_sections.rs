@@ -27,9 +27,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 const EVENTS_MAX: usize = 200;
 
 /// A guard that removes the live sections from the console's state when refreshing stops.
-struct LiveSectionsGuard<'a>(&'a LiveState);
+struct ConsoleSectionsCleanupGuard<'a>(&'a LiveState);
 
-impl Drop for LiveSectionsGuard<'_> {
+impl Drop for ConsoleSectionsCleanupGuard<'_> {
     fn drop(&mut self) {
         self.0.forget(LIVE);
     }
@@ -43,7 +43,7 @@ pub(super) async fn keep_fresh(
     receivers: &ConfiguredReceivers,
     board: &LiveState,
 ) {
-    let _fresh = LiveSectionsGuard(board);
+    let _fresh = ConsoleSectionsCleanupGuard(board);
     let names: Vec<_> = regions.iter().map(GatewayRegionClients::name).collect();
     let authorities = regions
         .iter()

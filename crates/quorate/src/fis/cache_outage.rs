@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, ZoneName};
-use quorate_control::{NodeSession, Record, Txn};
+use quorate_control::{NodeSessionStatus, Record, Txn};
 use quorate_elasticache::model::Cache;
 use quorate_fis::{FaultError, SharedFaultClaim};
 
@@ -53,7 +53,7 @@ pub(super) async fn begin(
     };
     catalog.commit(Txn::new().put(&hold.id, &outage)).await?;
     let key = report_key(&hold.id);
-    let is_late = |s: &NodeSession| s.node.zone() == *zone && !s.observed.contains_key(&key);
+    let is_late = |s: &NodeSessionStatus| s.node.zone() == *zone && !s.observed.contains_key(&key);
     late_node(reach, is_late).await?.map_or(Ok(()), |node| {
         Err(FaultError(format!(
             "The node {node} did not cut the power. It may run an older release."
@@ -77,7 +77,7 @@ pub(super) async fn end(reach: &FisRegionClients, id: &str) -> Result<(), FaultE
 /// Waits until all live nodes have confirmed a simulated outage's start or end. Returns a node that has not done so by the timeout.
 async fn late_node(
     reach: &FisRegionClients,
-    is_late: impl Fn(&NodeSession) -> bool,
+    is_late: impl Fn(&NodeSessionStatus) -> bool,
 ) -> Result<Option<NodeId>, FaultError> {
     let began = Instant::now();
     loop {

@@ -1,11 +1,11 @@
 //! Wires floating addresses and security groups into nodes and gateways (`docs/design/network.md`).
 
-mod api;
+mod api_floating_address;
+mod endpoint_allocator;
 mod node;
-mod ports;
-mod settings;
+mod settings_registration;
 
-pub(crate) use api::{api_address, listen_at_api_address};
+pub(crate) use api_floating_address::{api_address, listen_at_api_address};
+pub(crate) use endpoint_allocator::RegionEndpointAllocator;
 pub(crate) use node::spawn_network;
-pub(crate) use ports::RegionEndpointAllocator;
-pub(crate) use settings::{keep_registered, source_addresses};
+pub(crate) use settings_registration::{keep_registered, source_addresses};

@@ -10,9 +10,9 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_control::{NodeLeaseHandle, View};
 use quorate_firewall::{Firewall, PortRule, PortRules};
-use quorate_floating::{FloatingAddressDriver, FloatingDriverConfig};
+use quorate_floating::{FloatingAddressDriver, FloatingDriverDependencies};
 use quorate_installation::network_settings::EXPOSING_SERVICES;
-use quorate_network::{FIREWALL_WARNING, REFUSALS_KEY, RegionSourceRestrictions};
+use quorate_network::{FIREWALL_WARNING, REFUSALS_KEY, SourceRestrictionsByPort};
 use quorate_region::transport::RpcRouter;
 
 use super::keep_registered;
@@ -41,7 +41,7 @@ pub(crate) fn spawn_network(
     }
     let mut driving = None;
     if !config.floating_addresses.is_empty() {
-        let driver = FloatingDriverConfig {
+        let driver = FloatingDriverDependencies {
             node: own.info.id.clone(),
             pool: config.floating_pool(),
             ranges: config.floating_addresses.clone(),
@@ -74,14 +74,14 @@ pub(crate) fn spawn_network(
 
 /// Has the kernel admit only the sources of their security groups to the engines at `address`, until the future is dropped.
 async fn filter_engines(view: View, address: IpAddr, lease: NodeLeaseHandle) {
-    let mut changes = view.watch(&RegionSourceRestrictions::keys(EXPOSING_SERVICES));
+    let mut changes = view.watch(&SourceRestrictionsByPort::keys(EXPOSING_SERVICES));
     let mut recent = lease.recent_ports().watch();
     let mut firewall = Firewall::default();
     let mut rules = PortRules::new();
     loop {
         changes.mark_unchanged();
         let ports = recent.borrow_and_update().clone();
-        match RegionSourceRestrictions::read(&view, EXPOSING_SERVICES) {
+        match SourceRestrictionsByPort::read(&view, EXPOSING_SERVICES) {
             Ok(admission) => {
                 let restricted = admission.servers_at(address, ports).into_iter();
                 rules = restricted

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use anyhow::{Context, ensure};
 use tokio::process::{Child, Command};
 
-use quorate_installation::client::ApiClient;
+use quorate_installation::aws_api_client::ApiClient;
 use quorate_installation::layout::DataFolder;
 use quorate_installation::process_tree::kill_tree;
 

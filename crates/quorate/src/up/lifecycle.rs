@@ -14,7 +14,7 @@ use quorate_elasticache::model::HostEngineList as CacheHost;
 use quorate_engines::{EngineOsAccount, remove_leftovers};
 use quorate_gateway::front_door::ApiBackends;
 use quorate_installation::access_keys;
-use quorate_installation::client::ApiClient;
+use quorate_installation::aws_api_client::ApiClient;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::{DataFolder, InitialAccessKey, RunningProcessRecord};
 use quorate_installation::region_clients::GatewayRegionClients;
@@ -36,7 +36,7 @@ const RETRY: Duration = Duration::from_millis(20);
 const HOSTS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state of a `quorate up` process that survives a test mode reset.
-pub(super) struct PersistentUpState {
+pub(super) struct ResetSurvivingUpState {
     pub(super) layout: DataFolder,
     pub(super) is_temporary: bool,
     pub(super) config: InstallationConfig,
@@ -58,7 +58,7 @@ pub(super) enum RegionStopReason {
     Reset,
 }
 
-impl PersistentUpState {
+impl ResetSurvivingUpState {
     /// Runs the regions until a stop or a reset. Returns when all nodes have exited.
     pub(super) async fn run_regions(
         &self,

@@ -2,7 +2,7 @@
 //!
 //! Owns its children: they end with it, however it ends (their standard input closes).
 
-mod container;
+mod container_network;
 mod control_socket;
 mod init_scripts;
 mod lifecycle;

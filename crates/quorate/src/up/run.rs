@@ -19,8 +19,8 @@ use crate::cli::{PublishedPortsMode, UpArgs};
 use crate::gateway::BoundApiPort;
 use crate::output::say;
 use crate::shutdown;
-use crate::up::container::has_own_network;
-use crate::up::lifecycle::{PersistentUpState, RegionStopReason};
+use crate::up::container_network::has_own_network;
+use crate::up::lifecycle::{RegionStopReason, ResetSurvivingUpState};
 use crate::up::moto::MotoServer;
 
 /// The timeout for the regions' threads to exit at a stop or a test mode reset.
@@ -154,7 +154,7 @@ async fn run_in(
         let map = ensure_region(&layout, region, u8::try_from(ordinal)?, args.nodes_per_zone)?;
         nodes.extend(map.nodes.into_iter().map(|node| node.id));
     }
-    let site = Arc::new(PersistentUpState {
+    let site = Arc::new(ResetSurvivingUpState {
         layout,
         is_temporary,
         config,
@@ -178,7 +178,7 @@ async fn run_in(
 /// Runs the regions, and restarts them after each test mode reset. Each start gets its own Tokio runtime, so that no old task
 /// reaches the new nodes.
 async fn run_with_resets(
-    site: &Arc<PersistentUpState>,
+    site: &Arc<ResetSurvivingUpState>,
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
     loop {

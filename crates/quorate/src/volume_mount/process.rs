@@ -9,7 +9,7 @@ use anyhow::Context;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin};
 use tokio::task::JoinSet;
 
-use quorate_aurora::mount_protocol::{MountCommand, MountEvent, MountSpec};
+use quorate_aurora::mount_protocol::{MountEvent, MountProcessCommand, MountSpec};
 use quorate_installation::process_tree::runs;
 use quorate_installation::region_clients::keep_directory;
 use quorate_region::ProcessIdentity;
@@ -119,8 +119,8 @@ async fn execute_commands(
         };
         let Some(line) = line else { return Ok(()) };
         match serde_json::from_str(&line).context("unreadable order to a mount")? {
-            MountCommand::Layout(layout) => storage.set_layout(layout),
-            MountCommand::Step(number, step) => {
+            MountProcessCommand::Layout(layout) => storage.set_layout(layout),
+            MountProcessCommand::Step(number, step) => {
                 drop(steps.spawn(storage.clone().take_step(number, step)))
             }
         }

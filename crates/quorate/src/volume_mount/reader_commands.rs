@@ -4,10 +4,10 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
-use quorate_aurora::mount_protocol::{MountEvent, ReaderMountCommand};
-use quorate_postgres::standby_shared_files;
+use quorate_aurora::mount_protocol::{MountEvent, ReaderMountProcessCommand};
+use quorate_postgres::standby_page_sharing;
 use quorate_volume::{VolumeLayout, VolumeReadView, WritableVolume};
-use quorate_volume_fs::{FileRedundancyRule, FileSharingRules, FileSystem, ReaderFileSystem};
+use quorate_volume_fs::{FileSharingRules, FileSystem, ReaderFileSystem, RedundantWriteRule};
 use tokio::task::spawn_blocking;
 
 use super::process::report;
@@ -15,30 +15,30 @@ use super::storage::{MountStorage, VIEW_WITHIN};
 
 pub(super) const SHARING: FileSharingRules = FileSharingRules {
     kind_of,
-    version_of: standby_shared_files::page_version,
-    checkpoint_file: standby_shared_files::CONTROL_FILE,
-    checkpoint_bytes: standby_shared_files::CHECKPOINT_BYTES,
+    version_of: standby_page_sharing::page_version,
+    checkpoint_file: standby_page_sharing::CONTROL_FILE,
+    checkpoint_bytes: standby_page_sharing::CHECKPOINT_BYTES,
 };
 
-fn kind_of(path: &str) -> Option<FileRedundancyRule> {
-    if standby_shared_files::has_versions(path) {
-        Some(FileRedundancyRule::Versioned)
-    } else if standby_shared_files::is_log(path) {
-        Some(FileRedundancyRule::Log)
+fn kind_of(path: &str) -> Option<RedundantWriteRule> {
+    if standby_page_sharing::has_versions(path) {
+        Some(RedundantWriteRule::Versioned)
+    } else if standby_page_sharing::is_log(path) {
+        Some(RedundantWriteRule::Log)
     } else {
-        standby_shared_files::is_replayed(path).then_some(FileRedundancyRule::Plain)
+        standby_page_sharing::is_replayed(path).then_some(RedundantWriteRule::Plain)
     }
 }
 
 fn check_settled(reader: &FileSystem, volume: &FileSystem) -> anyhow::Result<()> {
     let control = |files: &FileSystem| {
         let file = files
-            .find(standby_shared_files::CONTROL_FILE)
+            .find(standby_page_sharing::CONTROL_FILE)
             .context("there is no control file")?;
         anyhow::Ok(files.read(file, 0, usize::MAX)?)
     };
     ensure!(
-        standby_shared_files::is_settled(&control(reader)?, &control(volume)?, |path| volume
+        standby_page_sharing::is_settled(&control(reader)?, &control(volume)?, |path| volume
             .find(path)
             .is_some()),
         "the volume's last writer has not finished its first checkpoint"
@@ -53,7 +53,7 @@ impl MountStorage {
     pub(super) async fn take_step(
         self: Arc<Self>,
         number: u64,
-        step: ReaderMountCommand,
+        step: ReaderMountProcessCommand,
     ) -> anyhow::Result<()> {
         let begun = Instant::now();
         let follower = self
@@ -67,19 +67,19 @@ impl MountStorage {
             spawn_blocking(move || step(&storage, &follower))
         };
         let done = match &step {
-            ReaderMountCommand::OpenView(layout) => {
+            ReaderMountProcessCommand::OpenView(layout) => {
                 self.open_view(follower.clone(), layout.clone()).await
             }
-            ReaderMountCommand::MoveView => blocking(MountStorage::move_view).await?,
-            ReaderMountCommand::Seal(epoch, layout) => {
+            ReaderMountProcessCommand::MoveView => blocking(MountStorage::move_view).await?,
+            ReaderMountProcessCommand::Seal(epoch, layout) => {
                 self.open_volume(*epoch, layout.clone()).await?;
                 Ok(())
             }
-            ReaderMountCommand::InheritLog => blocking(MountStorage::inherit_log).await?,
-            ReaderMountCommand::HandOver => blocking(MountStorage::hand_over).await?,
-            ReaderMountCommand::Remount => blocking(|storage, _| storage.remount()).await?,
+            ReaderMountProcessCommand::InheritLog => blocking(MountStorage::inherit_log).await?,
+            ReaderMountProcessCommand::HandOver => blocking(MountStorage::hand_over).await?,
+            ReaderMountProcessCommand::Remount => blocking(|storage, _| storage.remount()).await?,
         };
-        let is_handed_over = step == ReaderMountCommand::HandOver && done.is_ok();
+        let is_handed_over = step == ReaderMountProcessCommand::HandOver && done.is_ok();
         self.report_status();
         report(&MountEvent::Done(
             number,
@@ -134,7 +134,7 @@ impl MountStorage {
         check_settled(follower.files(), &volume)?;
         for files in [&volume, follower.files()] {
             let slots = files
-                .find(standby_shared_files::SLOTS_FOLDER)
+                .find(standby_page_sharing::SLOTS_FOLDER)
                 .context("the folder of slots is missing")?;
             ensure!(
                 files.entries(slots)?.is_empty(),

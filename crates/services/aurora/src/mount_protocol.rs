@@ -55,7 +55,7 @@ pub enum MountMode {
         /// Whether the cluster has no writer that this reader could catch up from. The reader's snapshot of the volume must then
         /// include all acknowledged writes.
         alone: bool,
-        /// Whether the reader's mount can switch to newer snapshots of the volume and be promoted ([`ReaderMountCommand`]s). That needs an
+        /// Whether the reader's mount can switch to newer snapshots of the volume and be promoted ([`ReaderMountProcessCommand`]s). That needs an
         /// engine that keeps its files equal to the writer's, block by block.
         follows: bool,
     },
@@ -64,18 +64,18 @@ pub enum MountMode {
 /// A command to a running mount process: any line of its input after the first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum MountCommand {
+pub enum MountProcessCommand {
     /// Use this new placement of the volume's segments, because some were added or replaced.
     Layout(VolumeLayout),
     /// A command for a reader's mount, answered by [`MountEvent::Done`] with the same number.
-    Step(u64, ReaderMountCommand),
+    Step(u64, ReaderMountProcessCommand),
 }
 
 /// A command that switches a reader's mount to a newer snapshot (view) of the volume, or advances its promotion
 /// (`docs/design/aurora-clusters.md`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum ReaderMountCommand {
+pub enum ReaderMountProcessCommand {
     /// Open a new read snapshot (view) of the volume, with all acknowledged writes.
     OpenView(VolumeLayout),
     /// Switch the mount to the volume snapshot (view) that `OpenView` opened. The engine must have replayed the writer's log up to

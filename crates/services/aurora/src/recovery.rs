@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use quorate_backup::{ArchivedLogRun, cut_missing, decide_restore, end_chain, restorable};
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy, DamageRemedy,
-    Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord, View,
-    is_object_of, key_of,
+    ArchivedResourceBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy,
+    DamageRemedy, Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord,
+    View, is_object_of, key_of,
 };
-use quorate_rds::clusters::backup::bases_of;
+use quorate_rds::clusters::backup_roles::bases_of;
 use quorate_rds::clusters::model::{
-    Cluster, ClusterContinuousBackup, ClusterRestore, ClusterRestoreSource, ClusterSnapshot,
-    ClusterStatus, ClusterUpgradeHistory, LostVolumeBackup, MemberDesiredState, ProtectionGroup,
+    Cluster, ClusterContinuousBackup, ClusterMemberRunIntent, ClusterRestore, ClusterRestoreSource,
+    ClusterSnapshot, ClusterStatus, ClusterUpgradeHistory, LostVolumeBackup, ProtectionGroup,
     SnapshotArchiveLayout, VolumeRecord,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::events::{RegionAccount, cluster_event};
 use quorate_rds::model::{
     CopyLifecycleState, DesiredInstanceState, EngineParameterStatus, EventCategory, InstanceStatus,
@@ -66,11 +66,14 @@ impl RecoveryHooks for ClusterRecoveryHooks {
                 .is_some())
     }
 
-    fn archived(&self, backups: &CatalogWorkingCopy) -> Result<Vec<ArchivedBackup>, CatalogError> {
+    fn archived(
+        &self,
+        backups: &CatalogWorkingCopy,
+    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError> {
         let snapshots = backups.list::<ClusterSnapshot>()?;
         let row = |stored: &StoredRecord<ClusterSnapshot>| {
             let (image, at) = usable(&stored.record)?;
-            Some(ArchivedBackup::snapshot(
+            Some(ArchivedResourceBackup::snapshot(
                 &stored.id,
                 &stored.record.cluster,
                 at,
@@ -131,7 +134,7 @@ impl RecoveryHooks for ClusterRecoveryHooks {
     fn lose(
         &self,
         catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedBackup,
+        backup: &ArchivedResourceBackup,
         missing: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -151,7 +154,7 @@ impl RecoveryHooks for ClusterRecoveryHooks {
     fn mend(
         &self,
         catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedBackup,
+        backup: &ArchivedResourceBackup,
         damage: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
         let owner = RegionAccount {
@@ -205,7 +208,7 @@ impl RecoveryHooks for ClusterRecoveryHooks {
             if record.desired != DesiredInstanceState::Deleted {
                 fates.push(begin_from_backup(catalog, &stored, &mut record, now)?);
             }
-            catalog.apply(transitions::change(&stored, &record));
+            catalog.apply(record_changes::change(&stored, &record));
         }
         Ok(fates)
     }
@@ -339,7 +342,7 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
         (member.node, member.address, member.following, member.order) = (None, None, None, None);
         (member.state, member.since) = (CopyLifecycleState::Placed, now);
         member.parameters_applied = EngineParameterStatus::default();
-        if member.desired == MemberDesiredState::Running {
+        if member.desired == ClusterMemberRunIntent::Running {
             member.status = InstanceStatus::Creating;
         }
     }

@@ -10,7 +10,7 @@ pub(crate) const NAMESPACES: [&str; 3] = ["dynamodb", "elasticache", "rds"];
 
 /// A capacity that Application Auto Scaling can change: one scalable dimension of one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ResourceDimension {
+pub(crate) struct ScalableResourceCapacity {
     /// `ResourceId`, as in `table/orders/index/by-date`.
     pub(crate) resource: String,
     /// The API's `ScalableDimension`, as in `dynamodb:table:ReadCapacityUnits`.
@@ -30,12 +30,12 @@ pub(crate) enum DimensionKind {
 /// A predefined scaling metric: its type, its name in CloudWatch, and the value of its `Role` dimension.
 type PredefinedMetric = (&'static str, &'static str, Option<&'static str>);
 
-impl ResourceDimension {
+impl ScalableResourceCapacity {
     pub(crate) fn new(
         namespace: &str,
         resource: &str,
         dimension: &str,
-    ) -> Result<ResourceDimension, ApiCallError> {
+    ) -> Result<ScalableResourceCapacity, ApiCallError> {
         let parts: Vec<&str> = resource.split(['/', ':']).collect();
         let kind = match (dimension, &parts[..]) {
             ("dynamodb:table:ReadCapacityUnits", ["table", _])
@@ -56,7 +56,7 @@ impl ResourceDimension {
             _ => None,
         };
         let is_well_formed = !parts.contains(&"") && resource.contains(':') == (namespace == "rds");
-        let scalable = kind.map(|kind| ResourceDimension {
+        let scalable = kind.map(|kind| ScalableResourceCapacity {
             resource: resource.to_owned(),
             dimension: dimension.to_owned(),
             kind,
@@ -75,14 +75,14 @@ impl ResourceDimension {
         table: &str,
         index: Option<&str>,
         side: &str,
-    ) -> Result<ResourceDimension, ApiCallError> {
+    ) -> Result<ScalableResourceCapacity, ApiCallError> {
         match index {
-            None => ResourceDimension::new(
+            None => ScalableResourceCapacity::new(
                 "dynamodb",
                 &format!("table/{table}"),
                 &format!("dynamodb:table:{side}CapacityUnits"),
             ),
-            Some(index) => ResourceDimension::new(
+            Some(index) => ScalableResourceCapacity::new(
                 "dynamodb",
                 &format!("table/{table}/index/{index}"),
                 &format!("dynamodb:index:{side}CapacityUnits"),

@@ -7,7 +7,7 @@ mod decide;
 mod dimension;
 mod model;
 
-mod policy_metrics;
+mod desired_capacity;
 mod region;
 mod resource_capacity;
 mod scaler;

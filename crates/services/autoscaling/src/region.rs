@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use quorate_base::{AccountId, RegionName};
 use quorate_control::Catalog;
-use quorate_wire::client::InProcessClient;
 use quorate_wire::framework::ApiCallError;
+use quorate_wire::in_process_client::InProcessClient;
 use quorate_wire::service::AwsService;
 
 use crate::model::ScalableTarget;

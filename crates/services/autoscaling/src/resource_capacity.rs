@@ -3,10 +3,12 @@
 use quorate_wire::framework::{ApiCallError, require};
 use serde_json::{Value, json};
 
-use quorate_wire::client::{CACHES, InProcessClient, RDS, ServiceErrorResponse, at, text, texts};
+use quorate_wire::in_process_client::{
+    CACHES, InProcessClient, RDS, ServiceErrorResponse, at, text, texts,
+};
 
 use crate::decide::ObservedCapacityState;
-use crate::dimension::{DimensionKind, ResourceDimension};
+use crate::dimension::{DimensionKind, ScalableResourceCapacity};
 use crate::model::ScalingActivity;
 
 /// The name prefix of readers that auto scaling adds. As at AWS, only readers with such names are ever removed.
@@ -36,7 +38,7 @@ enum ServiceSpecificScalingData {
 /// Describes a scalable resource. `ApiCallError::Invalid` means that the resource does not exist, or cannot scale as it is.
 pub(crate) async fn describe(
     client: &InProcessClient<'_>,
-    of: &ResourceDimension,
+    of: &ScalableResourceCapacity,
 ) -> Result<ScaledResource, ApiCallError> {
     let described = match of.kind {
         DimensionKind::Reads | DimensionKind::Writes => table(client, of).await,
@@ -64,7 +66,7 @@ fn units_name(kind: DimensionKind) -> &'static str {
 
 async fn table(
     client: &InProcessClient<'_>,
-    of: &ResourceDimension,
+    of: &ScalableResourceCapacity,
 ) -> Result<ScaledResource, ApiCallError> {
     let table = client
         .dynamodb("DescribeTable", json!({ "TableName": of.name() }))
@@ -107,7 +109,7 @@ async fn table(
 
 async fn cluster(
     client: &InProcessClient<'_>,
-    of: &ResourceDimension,
+    of: &ScalableResourceCapacity,
 ) -> Result<ScaledResource, ApiCallError> {
     let cluster = client
         .query(
@@ -161,7 +163,7 @@ async fn cluster(
 
 async fn group(
     client: &InProcessClient<'_>,
-    of: &ResourceDimension,
+    of: &ScalableResourceCapacity,
 ) -> Result<ScaledResource, ApiCallError> {
     let group = client
         .query(
@@ -207,7 +209,7 @@ impl ScaledResource {
     pub(crate) async fn change(
         self,
         client: &InProcessClient<'_>,
-        of: &ResourceDimension,
+        of: &ScalableResourceCapacity,
         activity: &ScalingActivity,
     ) -> Result<(), ServiceErrorResponse> {
         let present = self.capacity.present;
@@ -276,7 +278,7 @@ impl ScaledResource {
 
 async fn add_reader(
     client: &InProcessClient<'_>,
-    of: &ResourceDimension,
+    of: &ScalableResourceCapacity,
     writer: &Value,
     name: &str,
 ) -> Result<Value, ServiceErrorResponse> {

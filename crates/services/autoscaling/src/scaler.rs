@@ -14,8 +14,8 @@ use quorate_base::UnixMillis;
 use quorate_control::{ConflictAwareError, StoredRecord, Txn};
 
 use crate::decide::{apply_schedules, decide_change, decide_status};
+use crate::desired_capacity::wishes;
 use crate::model::{ActivityStatus, ScalableTarget};
-use crate::policy_metrics::wishes;
 use crate::region::AutoScalingRegionContext;
 use crate::resource_capacity::{ScaledResource, describe};
 

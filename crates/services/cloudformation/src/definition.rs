@@ -13,10 +13,10 @@ use quorate_templates::{
 use serde_json::Value;
 
 use crate::dynamic_references::ssm_value;
-use crate::error::{Result, StackError, failed};
 use crate::model::{Stack, StackDefinition};
-use crate::region::CloudFormationRegion;
-use crate::sam;
+use crate::region_stacks::CloudFormationRegion;
+use crate::sam_translator_process;
+use crate::stack_error::{Result, StackError, failed};
 
 const INCLUDES_MAX: usize = 100;
 
@@ -109,7 +109,7 @@ async fn translate_sam(
     definition: &mut StackDefinition,
 ) -> Result<()> {
     if has_untranslated(&definition.document) {
-        match sam::translate(region, definition).await? {
+        match sam_translator_process::translate(region, definition).await? {
             Some(translated) => definition.document = translated,
             None if region.skips_other_types => {}
             None => {

@@ -7,13 +7,13 @@ use quorate_base::UnixMillis;
 use quorate_control::{Record, Txn};
 use quorate_sdk::RegionApiClient;
 use quorate_templates::json_values::{fields, set, take};
-use quorate_templates::types::{DriftComparison, ResourceTypeDefinition};
+use quorate_templates::types::{ResourceDriftReport, ResourceLifecycleDefinition};
 use serde::{Deserialize, Serialize};
 
 use crate::dynamic_references::has_secret_reference;
-use crate::error::Result;
 use crate::model::{Stack, StackResource};
 use crate::read_resources::read_live;
+use crate::stack_error::Result;
 
 const READS_AT_ONCE: usize = 8;
 
@@ -24,7 +24,7 @@ pub(crate) struct ResourceDrift {
     pub(crate) resource: String,
     pub(crate) at: UnixMillis,
     /// None if the resource is deleted.
-    pub(crate) comparison: Option<DriftComparison>,
+    pub(crate) comparison: Option<ResourceDriftReport>,
 }
 
 /// One check of a whole stack. Id in the catalog: its stack's id, a slash and a UUID.
@@ -64,8 +64,8 @@ impl ResourceDrift {
         client: &RegionApiClient,
         resource: &StackResource,
     ) -> Result<Option<ResourceDrift>> {
-        let own = ResourceTypeDefinition::named(&resource.deployed.kind);
-        let is_readable = |own: &&ResourceTypeDefinition| {
+        let own = ResourceLifecycleDefinition::named(&resource.deployed.kind);
+        let is_readable = |own: &&ResourceLifecycleDefinition| {
             own.reading(&resource.identity, &resource.wanted).is_some()
         };
         let Some(own) = own.filter(|own| is_readable(own) && !resource.applied.is_null()) else {

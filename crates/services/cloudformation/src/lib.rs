@@ -6,12 +6,12 @@ mod api;
 mod definition;
 mod drift;
 mod dynamic_references;
-mod error;
 mod model;
 mod read_resources;
-mod region;
+mod region_stacks;
 mod run;
-mod sam;
+mod sam_translator_process;
+mod stack_error;
 
 pub use api::CloudFormationService;
-pub use region::CloudFormationRegion;
+pub use region_stacks::CloudFormationRegion;

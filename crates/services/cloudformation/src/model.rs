@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Record, StoredRecord, Txn, View};
 use quorate_sdk::DelegatedIdentity;
-use quorate_templates::types::{DeploymentStep, SettingValues, StackResourceIdentifiers};
+use quorate_templates::types::{
+    ResourceApiCallStep, RollbackSettingValues, StackResourceIdentifiers,
+};
 use quorate_templates::{
     DeployedResource, REF, ResourceAttributeValues, ResourceChange, StackOutput,
 };
@@ -277,7 +279,7 @@ pub(crate) struct StackResource {
     pub(crate) applied: Value,
     pub(crate) wanted: Value,
     /// The API call that was sent for this resource, and whose outcome is not yet known.
-    pub(crate) sent: Option<DeploymentStep>,
+    pub(crate) sent: Option<ResourceApiCallStep>,
     #[serde(default)]
     pub(crate) references: DynamicReferenceValues,
     /// The resource's state before the stack's unfinished update.
@@ -285,7 +287,7 @@ pub(crate) struct StackResource {
     pub(crate) undo: Option<ResourceRollbackData>,
     /// The settings that a rollback could not put back, with the values that they have kept.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) kept: SettingValues,
+    pub(crate) kept: RollbackSettingValues,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_imported: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -305,7 +307,7 @@ pub(crate) struct DynamicReferenceValues {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ResourceRollbackData {
     /// The live values of the settings that the update has changed.
-    pub(crate) settings: SettingValues,
+    pub(crate) settings: RollbackSettingValues,
     pub(crate) references: DynamicReferenceValues,
     /// A forwarded resource's attributes before an update that has not renamed it.
     pub(crate) attributes: ResourceAttributeValues,

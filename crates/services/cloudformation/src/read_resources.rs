@@ -3,15 +3,15 @@
 use quorate_sdk::RegionApiClient;
 use quorate_templates::json_values::take;
 use quorate_templates::types::{
-    LiveResourceDescription, ResourceApiRequest, ResourceTypeDefinition, StackResourceIdentifiers,
-    coerce,
+    DescribeResourceResponses, ResourceApiRequest, ResourceLifecycleDefinition,
+    StackResourceIdentifiers, coerce,
 };
-use quorate_wire::client::at;
+use quorate_wire::in_process_client::at;
 use serde_json::Value;
 
 use crate::dynamic_references::{generate_secret, resolve};
-use crate::error::{Result, failed};
 use crate::model::StackResource;
+use crate::stack_error::{Result, failed};
 
 /// The client and the input with which a request is sent.
 pub(crate) async fn prepare_call(
@@ -47,7 +47,7 @@ async fn read(client: &RegionApiClient, request: &ResourceApiRequest) -> Result<
 /// Describes a resource. None if it does not exist, or its type has no call that reads it.
 pub(crate) async fn describe(
     client: &RegionApiClient,
-    own: &ResourceTypeDefinition,
+    own: &ResourceLifecycleDefinition,
     identity: &StackResourceIdentifiers,
     settings: &Value,
 ) -> Result<Option<Value>> {
@@ -67,10 +67,11 @@ pub(crate) async fn read_inherent(
     resource: &StackResource,
     new: &Value,
 ) -> Result<Value> {
-    let gains = |own: &&ResourceTypeDefinition| {
+    let gains = |own: &&ResourceLifecycleDefinition| {
         own.gains_replacing_property(&resource.deployed.properties, new)
     };
-    let Some(own) = ResourceTypeDefinition::named(&resource.deployed.kind).filter(gains) else {
+    let Some(own) = ResourceLifecycleDefinition::named(&resource.deployed.kind).filter(gains)
+    else {
         return Ok(Value::Null);
     };
     let found = describe(client, own, &resource.identity, &resource.wanted).await?;
@@ -83,14 +84,14 @@ pub(crate) async fn read_inherent(
 /// Reads all that a service shows of a resource. None if it does not exist.
 pub(crate) async fn read_live(
     client: &RegionApiClient,
-    own: &ResourceTypeDefinition,
+    own: &ResourceLifecycleDefinition,
     resource: &StackResource,
-) -> Result<Option<LiveResourceDescription>> {
+) -> Result<Option<DescribeResourceResponses>> {
     let Some(description) = describe(client, own, &resource.identity, &resource.wanted).await?
     else {
         return Ok(None);
     };
-    let mut live = LiveResourceDescription::described(description);
+    let mut live = DescribeResourceResponses::described(description);
     for (setting, request) in own.further_readings(&resource.identity, &resource.wanted) {
         live.answers.extend(
             read(client, &request)

@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 
 use quorate_base::{AccountId, RegionName, UnixMillis};
 use quorate_policy::{
-    CallerPermissions, ExplicitAllowRequirement, GlobalConditionContext, Principal,
+    CallerAllowRequirement, CallerPermissions, GlobalConditionContext, Principal,
     RequiredPermission,
 };
 use quorate_wire::call_permissions::{AuditCategory, AuditedOperation};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::service::AuthenticatedApiCall;
 
 use crate::parameters;
@@ -22,7 +22,7 @@ const RESOURCES_MAX: usize = 10;
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]
-pub enum AuditEventClass {
+pub enum AuditQuotaClass {
     /// API calls that changed something and succeeded.
     Change,
     /// API calls that IAM policies denied, or would deny if enforced, and calls for a change that failed.
@@ -33,14 +33,14 @@ pub enum AuditEventClass {
     Bulk,
 }
 
-impl AuditEventClass {
+impl AuditQuotaClass {
     /// The space quota for this class of audit records. It is small, because they are in the catalog, of which every process holds
     /// a copy.
     pub(crate) fn bytes_max(self) -> usize {
         match self {
-            AuditEventClass::Change => 4 << 20,
-            AuditEventClass::Refusal | AuditEventClass::Bulk => 1 << 20,
-            AuditEventClass::Unauthenticated => 256 << 10,
+            AuditQuotaClass::Change => 4 << 20,
+            AuditQuotaClass::Refusal | AuditQuotaClass::Bulk => 1 << 20,
+            AuditQuotaClass::Unauthenticated => 256 << 10,
         }
     }
 }
@@ -49,7 +49,7 @@ impl AuditEventClass {
 #[derive(Debug, Clone)]
 pub struct AuditEventBuilder {
     /// The record's class, which decides the space quota that it counts against.
-    pub class: AuditEventClass,
+    pub class: AuditQuotaClass,
     pub(crate) body: Value,
 }
 
@@ -92,9 +92,9 @@ impl AuditEventBuilder {
                 || service == "sts"
                 || operation.effect == AuditCategory::SensitiveRead
             {
-                AuditEventClass::Bulk
+                AuditQuotaClass::Bulk
             } else {
-                AuditEventClass::Change
+                AuditQuotaClass::Change
             },
             body,
         }
@@ -152,7 +152,7 @@ impl AuditEventBuilder {
             self.body["userIdentity"] = who;
             self.body["recipientAccountId"] = json!(permissions.account);
         } else {
-            self.class = AuditEventClass::Unauthenticated;
+            self.class = AuditQuotaClass::Unauthenticated;
         }
         // Record only the start of an unverified access key id that is longer than 20 characters. The client may have swapped its
         // key's id and secret.
@@ -171,7 +171,7 @@ impl AuditEventBuilder {
         let mut seen = BTreeSet::new();
         let arns = needs
             .iter()
-            .filter(|need| need.demand != ExplicitAllowRequirement::NoDenyIfStrict)
+            .filter(|need| need.demand != CallerAllowRequirement::NoDenyIfStrict)
             .map(|need| &need.resource)
             .filter(|arn| *arn != "*" && seen.insert(*arn));
         self.body["resources"] = arns
@@ -201,7 +201,7 @@ impl AuditEventBuilder {
 
     /// Records that the gateway refused the call before it reached a service.
     #[must_use]
-    pub fn refused(mut self, error: &ApiListenerError) -> AuditEventBuilder {
+    pub fn refused(mut self, error: &ApiRequestRejection) -> AuditEventBuilder {
         // Keep only access-denied messages: others may quote a parameter or a header.
         if error.code.starts_with("AccessDenied") {
             self.body["errorMessage"] = json!(format!("{:.1024}", error.message));
@@ -251,8 +251,8 @@ impl AuditEventBuilder {
 
     fn failed(mut self, code: &str) -> AuditEventBuilder {
         self.body["errorCode"] = json!(format!("{code:.128}"));
-        if self.class != AuditEventClass::Unauthenticated {
-            self.class = AuditEventClass::Refusal;
+        if self.class != AuditQuotaClass::Unauthenticated {
+            self.class = AuditQuotaClass::Refusal;
         }
         self
     }

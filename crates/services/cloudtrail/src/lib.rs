@@ -2,13 +2,13 @@
 //!
 //! Must not know how a call is authorized, or what it does.
 
+mod audit_writer;
 mod event;
 mod lookup;
 mod model;
 mod parameters;
 mod service;
-mod trail;
 
-pub use event::{AuditEventBuilder, AuditEventClass};
+pub use audit_writer::AllRegionsAuditTrail;
+pub use event::{AuditEventBuilder, AuditQuotaClass};
 pub use lookup::{AuditLookupFilter, user_name};
-pub use trail::AllRegionsAuditTrail;

@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError};
-use quorate_wire::client::texts;
+use quorate_wire::in_process_client::texts;
 
-use crate::trail::{KEPT_MS, StoredAuditEvent};
+use crate::audit_writer::{KEPT_MS, StoredAuditEvent};
 
 /// The filter of a search of audit records.
 #[derive(Debug, Default)]

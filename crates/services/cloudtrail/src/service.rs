@@ -13,12 +13,12 @@ use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_wire::call_permissions::RequiredPermission;
-use quorate_wire::client::{text, texts};
+use quorate_wire::in_process_client::{text, texts};
 use quorate_wire::service::AuthenticatedApiCall;
 
+use crate::audit_writer::AllRegionsAuditTrail;
 use crate::lookup::{AuditLookupFilter, attribute, resource_type, user_name};
 use crate::model::{Input, Op};
-use crate::trail::AllRegionsAuditTrail;
 
 const RESULTS_MAX: usize = 50;
 

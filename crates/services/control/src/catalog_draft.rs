@@ -6,16 +6,16 @@ use std::sync::Arc;
 use quorate_base::Revision;
 use quorate_cipher::Cipher;
 use quorate_consensus::{
-    GroupError, InMemoryStateMachine, VoterContact, bootstrap_group, replay_group,
+    GroupError, InMemoryStateMachine, VoterNodeAddress, bootstrap_group, replay_group,
 };
 
 use crate::catalog::list_from;
 use crate::error::CatalogError;
+use crate::key_value_map::CatalogKeyValueMap;
 use crate::record::{Record, StoredRecord};
 use crate::state_machine::CatalogStateMachine;
-use crate::store::CatalogKeyValueMap;
 use crate::txn::{Txn, TxnCondition, TxnWrite};
-use crate::view::View;
+use crate::watched_view::View;
 
 /// A catalog created from an offline copy (draft) starts this many revisions above the copy. So a gateway that saw later revisions
 /// of the lost catalog still accepts it as newer.
@@ -78,7 +78,7 @@ impl CatalogWorkingCopy {
         mut self,
         folder: &Path,
         cipher: &Cipher,
-        voters: &[VoterContact],
+        voters: &[VoterNodeAddress],
     ) -> Result<(), String> {
         let index = self.0.revision().0 + REVISION_GAP;
         self.0.advance(Revision(index));

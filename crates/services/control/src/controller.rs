@@ -11,15 +11,15 @@ use tokio::time::Instant;
 
 use quorate_base::{BoxedFuture, Revision};
 
-use crate::change_log::ChangedKeys;
 use crate::error::CatalogError;
-use crate::node_downtime::NodeDowntimes;
+use crate::node_downtime::NodeDownSinceTimes;
+use crate::recently_changed_keys::ChangedKeys;
 use crate::record::key_of;
-use crate::recovery_hooks::AwaitedNodes;
+use crate::recovery_hooks::NodesAwaitedAfterRestore;
 use crate::replica::CatalogReplica;
 use crate::roster::NodeRoster;
 use crate::txn::Txn;
-use crate::view::View;
+use crate::watched_view::View;
 
 /// The most commits in flight: the failovers of a zone do not wait for each other's round trips.
 const COMMITS_AT_ONCE: usize = 16;
@@ -98,12 +98,18 @@ fn boxed_reconcile_loop(
 async fn reconcile_loop(replica: Arc<CatalogReplica>, controller: Box<dyn Controller>) {
     let view = replica.catalog().view().clone();
     let mut wakeup = view.subscribe();
-    let mut inputs = view.watch(&[controller.inputs(), vec![key_of::<AwaitedNodes>("")]].concat());
+    let mut inputs = view.watch(
+        &[
+            controller.inputs(),
+            vec![key_of::<NodesAwaitedAfterRestore>("")],
+        ]
+        .concat(),
+    );
     let mut passes = ControllerLoop {
         replica: &replica,
         view,
         controller,
-        absence: NodeDowntimes::default(),
+        absence: NodeDownSinceTimes::default(),
         seen: Revision::default(),
     };
     let mut urgent = replica.watch_urgent();
@@ -154,7 +160,7 @@ struct ControllerLoop<'a> {
     replica: &'a CatalogReplica,
     view: View,
     controller: Box<dyn Controller>,
-    absence: NodeDowntimes,
+    absence: NodeDownSinceTimes,
     /// The catalog view's revision before the last reconcile pass.
     seen: Revision,
 }
@@ -183,7 +189,9 @@ impl ControllerLoop<'_> {
             return Ok(false);
         };
         if replica.may_be_isolated(&sessions)
-            || view.read::<AwaitedNodes>(AwaitedNodes::ID)?.is_some()
+            || view
+                .read::<NodesAwaitedAfterRestore>(NodesAwaitedAfterRestore::ID)?
+                .is_some()
         {
             return Ok(false);
         }

@@ -24,22 +24,22 @@ const ADVANCE_EVERY: Duration = Duration::from_secs(2);
 
 /// A node's counter for detecting a disk rollback. Id in the catalog: the node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RollbackCounter {
+pub struct DiskRollbackCounter {
     /// Identifies the disk's timeline, as in PostgreSQL: zero at first, and a new random number after each detected rollback.
     pub timeline: u64,
     /// The disk's write counter, which only grows until a rollback starts a new timeline.
     pub count: u64,
 }
 
-impl Record for RollbackCounter {
+impl Record for DiskRollbackCounter {
     const TABLE: &'static str = "region/disk-stamp";
     const VERSION: u32 = 1;
 }
 
-impl RollbackCounter {
+impl DiskRollbackCounter {
     /// Whether a disk with this rollback counter (stamp) has all that was synced before `other`.
     #[must_use]
-    pub fn covers(self, other: RollbackCounter) -> bool {
+    pub fn covers(self, other: DiskRollbackCounter) -> bool {
         self.timeline == other.timeline && self.count >= other.count
     }
 }
@@ -48,9 +48,9 @@ impl RollbackCounter {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DiskRollback {
     /// The disk rollback counter as the node read it from its own disk.
-    pub found: RollbackCounter,
+    pub found: DiskRollbackCounter,
     /// The rollback counter recorded in the catalog.
-    pub expected: RollbackCounter,
+    pub expected: DiskRollbackCounter,
 }
 
 /// Why a node's disk rollback counter could not be checked or written.
@@ -69,7 +69,7 @@ pub struct DiskRollbackDetector {
     file: PathBuf,
     node: NodeId,
     catalog: Catalog,
-    stamp: RollbackCounter,
+    stamp: DiskRollbackCounter,
 }
 
 impl DiskRollbackDetector {
@@ -86,7 +86,7 @@ impl DiskRollbackDetector {
     ) -> Result<DiskRollbackDetector, RollbackCounterError> {
         let file = folder.join("disk-stamp");
         let found = read(&file)?;
-        let expected = catalog.read::<RollbackCounter>(node.as_str()).await?;
+        let expected = catalog.read::<DiskRollbackCounter>(node.as_str()).await?;
         let expected = expected.map_or(found, |stored| stored.record);
         let mut stamper = DiskRollbackDetector {
             file,
@@ -135,7 +135,7 @@ impl DiskRollbackDetector {
         let Some(stored) = self
             .catalog
             .view()
-            .read::<RollbackCounter>(self.node.as_str())?
+            .read::<DiskRollbackCounter>(self.node.as_str())?
         else {
             return self.advance().await.map(|()| true);
         };
@@ -167,15 +167,15 @@ impl DiskRollbackDetector {
 }
 
 /// Reads the disk's rollback counter (stamp). A file that is missing or damaged proves nothing, and reads as the lowest stamp.
-fn read(file: &Path) -> io::Result<RollbackCounter> {
+fn read(file: &Path) -> io::Result<DiskRollbackCounter> {
     match fs::read(file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(RollbackCounter::default()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(DiskRollbackCounter::default()),
         bytes => Ok(crate::record::decode("disk-stamp", &bytes?).unwrap_or_default()),
     }
 }
 
 /// Overwrites one sector in place: that is atomic, and works on a full disk.
-fn write(path: &Path, stamp: RollbackCounter) -> io::Result<()> {
+fn write(path: &Path, stamp: DiskRollbackCounter) -> io::Result<()> {
     const FILE_BYTES: usize = 128;
     let mut bytes = crate::record::encode(&stamp).to_vec();
     bytes.resize(FILE_BYTES, b' ');
@@ -253,7 +253,7 @@ mod tests {
         fs::write(&file, r#"{"v":1,"r":{"timeline":7,"count":9}}   "#).unwrap();
         assert_eq!(
             read(file.path()).unwrap(),
-            RollbackCounter {
+            DiskRollbackCounter {
                 timeline: 7,
                 count: 9
             }

@@ -6,12 +6,12 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use quorate_base::NodeId;
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 use quorate_region::transport::RpcClient;
 
-use crate::config::{LeaseConfig, VOTER_TIMEOUT};
 use crate::leader_client::{CatalogLeaderClient, RpcRetrySafety};
-use crate::messages::{LeaderReply, NodeSession, NodeSessions, SESSIONS};
+use crate::messages::{LeaderReply, NodeSessionStatus, NodeSessions, SESSIONS};
+use crate::timing_config::{LeaseConfig, VOTER_TIMEOUT};
 
 const POLL_EVERY: Duration = Duration::from_millis(50);
 /// Voters whose leader has ended have stopped naming it long before this.
@@ -20,7 +20,7 @@ const ELECTED_WITHIN: Duration = Duration::from_secs(20);
 /// Whether somebody goes on renewing the session of a node that has not begun to. Waits for a leader of the catalog.
 pub async fn has_duplicate(
     node: &NodeId,
-    voters: Vec<VoterContact>,
+    voters: Vec<VoterNodeAddress>,
     caller: Arc<RpcClient>,
     lease: LeaseConfig,
 ) -> bool {
@@ -73,7 +73,7 @@ async fn is_named_as_leader(leader: &CatalogLeaderClient, node: &NodeId) -> bool
 
 /// None while the last renewal may be that of this node's previous process.
 fn decide_duplicate(
-    session: &NodeSession,
+    session: &NodeSessionStatus,
     asked_after: Duration,
     lease: LeaseConfig,
 ) -> Option<bool> {
@@ -107,7 +107,7 @@ mod tests {
             (true, Some(200), 150, Some(false)),
             (true, Some(50), 700, Some(true)),
         ] {
-            let session = NodeSession {
+            let session = NodeSessionStatus {
                 node: "us-east-1a-1".parse().unwrap(),
                 alive,
                 ended_ms: None,

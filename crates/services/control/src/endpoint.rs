@@ -22,9 +22,9 @@ pub struct Endpoint {
     /// that are no longer listed are cut.
     pub epoch: Epoch,
     /// The protocol of the relayed traffic.
-    pub protocol: EndpointProtocol,
+    pub protocol: RelayedProtocol,
     /// The list of nodes that clients of a cache cluster get.
-    pub cluster: Option<CacheClusterTopology>,
+    pub cluster: Option<CacheDiscoveryNodeList>,
     /// Whether connections may bypass the gateway's relay. That needs a server that requires no help with cancel requests, and a
     /// protocol in which the relay answers nothing itself.
     #[serde(default)]
@@ -37,7 +37,7 @@ pub struct Endpoint {
 impl Endpoint {
     /// A new endpoint, behind which nothing serves yet.
     #[must_use]
-    pub fn without_targets(at: EndpointAddress, protocol: EndpointProtocol) -> Endpoint {
+    pub fn without_targets(at: EndpointAddress, protocol: RelayedProtocol) -> Endpoint {
         Endpoint {
             at,
             targets: Vec::new(),
@@ -52,7 +52,7 @@ impl Endpoint {
 
 /// The protocol that the relay carries, as far as the relay must know it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum EndpointProtocol {
+pub enum RelayedProtocol {
     /// The relay passes bytes through without inspecting them.
     Opaque,
     /// PostgreSQL: a connection that opens with a cancel request is handed to the target's node, which knows
@@ -64,7 +64,7 @@ pub enum EndpointProtocol {
 
 /// The nodes of a cache cluster, as its configuration endpoint reports them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CacheClusterTopology {
+pub struct CacheDiscoveryNodeList {
     /// The version of the cache cluster's node list, which rises with each change.
     pub version: u64,
     /// Where clients reach each node.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// An endpoint's listening address: a port on the gateway's shared IP address, or on a further one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(from = "SerializedAddress", into = "SerializedAddress")]
+#[serde(from = "SerializedEndpointAddress", into = "SerializedEndpointAddress")]
 pub struct EndpointAddress {
     /// The endpoint's own IP address; none for the shared `endpoint_address`, which each gateway configures for itself.
     pub host: Option<IpAddr>,
@@ -48,16 +48,16 @@ impl fmt::Display for EndpointAddress {
 /// The serialized form of an endpoint's address. Older catalog records have only a port number.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
-enum SerializedAddress {
+enum SerializedEndpointAddress {
     Port(u16),
     Own(SocketAddr),
 }
 
-impl From<SerializedAddress> for EndpointAddress {
-    fn from(written: SerializedAddress) -> EndpointAddress {
+impl From<SerializedEndpointAddress> for EndpointAddress {
+    fn from(written: SerializedEndpointAddress) -> EndpointAddress {
         match written {
-            SerializedAddress::Port(port) => port.into(),
-            SerializedAddress::Own(address) => EndpointAddress {
+            SerializedEndpointAddress::Port(port) => port.into(),
+            SerializedEndpointAddress::Own(address) => EndpointAddress {
                 host: Some(address.ip()),
                 port: address.port(),
             },
@@ -65,11 +65,11 @@ impl From<SerializedAddress> for EndpointAddress {
     }
 }
 
-impl From<EndpointAddress> for SerializedAddress {
-    fn from(address: EndpointAddress) -> SerializedAddress {
+impl From<EndpointAddress> for SerializedEndpointAddress {
+    fn from(address: EndpointAddress) -> SerializedEndpointAddress {
         match address.host {
-            None => SerializedAddress::Port(address.port),
-            Some(host) => SerializedAddress::Own(SocketAddr::new(host, address.port)),
+            None => SerializedEndpointAddress::Port(address.port),
+            Some(host) => SerializedEndpointAddress::Own(SocketAddr::new(host, address.port)),
         }
     }
 }

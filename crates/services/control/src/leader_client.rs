@@ -9,12 +9,12 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
 use quorate_base::NodeId;
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 use quorate_region::transport::{RpcClient, RpcError};
 
-use crate::config::{ELECTION_PAUSE, VOTER_TIMEOUT};
 use crate::error::CatalogError;
 use crate::messages::LeaderReply;
+use crate::timing_config::{ELECTION_PAUSE, VOTER_TIMEOUT};
 
 /// A call's timeout is divided among at least this many attempts, so that one hung voter cannot use it all up.
 const ATTEMPTS_MIN: u32 = 4;
@@ -22,7 +22,7 @@ const ATTEMPTS_MIN: u32 = 4;
 /// An RPC client for the catalog's leader. Caches which voter leads.
 pub(crate) struct CatalogLeaderClient {
     caller: Arc<RpcClient>,
-    voters: Vec<VoterContact>,
+    voters: Vec<VoterNodeAddress>,
     believed: Mutex<usize>,
 }
 
@@ -36,7 +36,10 @@ pub(crate) enum RpcRetrySafety {
 }
 
 impl CatalogLeaderClient {
-    pub(crate) fn new(caller: Arc<RpcClient>, voters: Vec<VoterContact>) -> CatalogLeaderClient {
+    pub(crate) fn new(
+        caller: Arc<RpcClient>,
+        voters: Vec<VoterNodeAddress>,
+    ) -> CatalogLeaderClient {
         assert!(!voters.is_empty(), "a region has voters");
         CatalogLeaderClient {
             caller,
@@ -45,7 +48,7 @@ impl CatalogLeaderClient {
         }
     }
 
-    pub(crate) fn voters(&self) -> &[VoterContact] {
+    pub(crate) fn voters(&self) -> &[VoterNodeAddress] {
         &self.voters
     }
 
@@ -71,7 +74,7 @@ impl CatalogLeaderClient {
                     return Err(CatalogError::Unavailable(last_reason));
                 }
                 let at = *self.believed.lock().expect("no holder panics") % self.voters.len();
-                let VoterContact { node, address } = &self.voters[at];
+                let VoterNodeAddress { node, address } = &self.voters[at];
                 match self
                     .put(node, *address, method, question, left.min(patience))
                     .await
@@ -117,7 +120,7 @@ impl CatalogLeaderClient {
     }
 
     /// Updates the cached leader from a hint.
-    pub(crate) fn hint(&self, leader: Option<&VoterContact>) {
+    pub(crate) fn hint(&self, leader: Option<&VoterNodeAddress>) {
         let known = leader.and_then(|v| self.voters.iter().position(|own| own.node == v.node));
         if let Some(at) = known {
             *self.believed.lock().expect("no holder panics") = at;
@@ -125,7 +128,7 @@ impl CatalogLeaderClient {
     }
 
     /// Chooses the next voter to try: the one named as leader, or else the one after `tried`.
-    fn choose_next(&self, named: Option<&VoterContact>, tried: usize) {
+    fn choose_next(&self, named: Option<&VoterNodeAddress>, tried: usize) {
         let named = named.and_then(|v| self.voters.iter().position(|known| known.node == v.node));
         let mut believed = self.believed.lock().expect("no holder panics");
         *believed = named.unwrap_or(tried + 1) % self.voters.len();

@@ -11,15 +11,15 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use quorate_base::{NodeId, Revision};
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 use quorate_region::transport::RpcClient;
 
-use crate::config::LeaseConfig;
-use crate::engine_polling::PollingSchedule;
+use crate::engine_polling::AgentPollingCoordinator;
 use crate::leader_client::{CatalogLeaderClient, RpcRetrySafety};
 use crate::messages::{LeaseRenewalRequest, NodeStatusReports, RENEW, URGENT, WARNING};
-use crate::recent_ports::RecentEnginePorts;
-use crate::view::View;
+use crate::recent_engine_ports::RecentEnginePorts;
+use crate::timing_config::LeaseConfig;
+use crate::watched_view::View;
 
 /// Keeps a node's session alive. Cheap to clone.
 #[derive(Clone)]
@@ -33,7 +33,7 @@ struct NodeLeaseState {
     now: Notify,
     until: watch::Sender<Option<Instant>>,
     is_withdrawn: AtomicBool,
-    polling: PollingSchedule,
+    polling: AgentPollingCoordinator,
     ports: RecentEnginePorts,
 }
 
@@ -48,7 +48,7 @@ impl NodeLeaseHandle {
                 now: Notify::new(),
                 until: watch::Sender::new(None),
                 is_withdrawn: AtomicBool::new(false),
-                polling: PollingSchedule::default(),
+                polling: AgentPollingCoordinator::default(),
                 ports: RecentEnginePorts::default(),
             }),
         }
@@ -62,7 +62,7 @@ impl NodeLeaseHandle {
 
     /// The polling rates and failure alerts that all agents on this node share.
     #[must_use]
-    pub fn polling(&self) -> &PollingSchedule {
+    pub fn polling(&self) -> &AgentPollingCoordinator {
         &self.shared.polling
     }
 
@@ -138,7 +138,7 @@ impl NodeLeaseHandle {
     pub async fn keep(
         &self,
         node: NodeId,
-        voters: Vec<VoterContact>,
+        voters: Vec<VoterNodeAddress>,
         caller: Arc<RpcClient>,
         view: View,
     ) {

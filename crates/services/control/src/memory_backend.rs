@@ -6,9 +6,9 @@ use quorate_base::Revision;
 
 use crate::catalog::{BoxedFuture, CatalogBackend};
 use crate::error::CatalogError;
-use crate::store::TxnOutcome;
+use crate::key_value_map::TxnOutcome;
 use crate::txn::Txn;
-use crate::view::View;
+use crate::watched_view::View;
 
 /// Keeps the catalog in memory; every commit is applied before it is answered.
 #[derive(Default)]

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, Revision};
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 
-use crate::store::{CatalogKeyValueMap, KeyChange};
+use crate::key_value_map::{CatalogKeyValueMap, KeyChange};
 
 pub(crate) const COMMIT: &str = "catalog.commit";
 pub(crate) const BARRIER: &str = "catalog.barrier";
@@ -28,7 +28,7 @@ pub(crate) enum LeaderReply<T> {
     /// This voter is the catalog's leader, and this is its answer.
     Answer(T),
     /// This voter is not the catalog's leader. The named voter may be.
-    Elsewhere(Option<VoterContact>),
+    Elsewhere(Option<VoterNodeAddress>),
     /// This voter may be the catalog's leader, but no quorum answered.
     NoQuorum(String),
 }
@@ -64,7 +64,7 @@ pub(crate) struct LeaseRenewalRequest {
 
 /// A session as the leader sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeSession {
+pub struct NodeSessionStatus {
     /// The node that the session belongs to.
     pub node: NodeId,
     /// Whether the node's lease may still be in force.
@@ -77,7 +77,7 @@ pub struct NodeSession {
     pub observed: NodeStatusReports,
 }
 
-impl NodeSession {
+impl NodeSessionStatus {
     /// The node's warnings for the operator, by their subjects; none while it is down.
     #[must_use]
     pub fn warnings(&self) -> BTreeMap<String, String> {
@@ -103,5 +103,5 @@ pub struct NodeSessions {
     /// The leader's Raft term.
     pub term: u64,
     /// Every registered node.
-    pub sessions: Vec<NodeSession>,
+    pub sessions: Vec<NodeSessionStatus>,
 }

@@ -13,12 +13,12 @@ use crate::messages::NodeSessions;
 
 /// When each node went down, within one leader's term.
 #[derive(Debug, Default)]
-pub struct NodeDowntimes {
+pub struct NodeDownSinceTimes {
     term: u64,
     since: BTreeMap<NodeId, Instant>,
 }
 
-impl NodeDowntimes {
+impl NodeDownSinceTimes {
     /// Records which nodes are up, and returns each other node's downtime.
     pub fn note(&mut self, sessions: &NodeSessions, now: Instant) -> BTreeMap<NodeId, Duration> {
         if self.term != sessions.term {
@@ -40,7 +40,7 @@ impl NodeDowntimes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::messages::NodeSession;
+    use crate::messages::NodeSessionStatus;
 
     #[test]
     fn an_absence_is_counted_within_one_term() {
@@ -48,7 +48,7 @@ mod tests {
         let sessions = |term, alive| NodeSessions {
             leader: node.clone(),
             term,
-            sessions: vec![NodeSession {
+            sessions: vec![NodeSessionStatus {
                 node: node.clone(),
                 alive,
                 ended_ms: None,
@@ -57,7 +57,7 @@ mod tests {
             }],
         };
         let start = Instant::now();
-        let mut absence = NodeDowntimes::default();
+        let mut absence = NodeDownSinceTimes::default();
         let mut away = |term, alive, s| {
             let now = start + Duration::from_secs(s);
             let away = absence.note(&sessions(term, alive), now);

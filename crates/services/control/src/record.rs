@@ -50,7 +50,7 @@ pub fn key_of<R: Record>(id: &str) -> String {
 }
 
 #[derive(Serialize)]
-struct SerializableEnvelope<'a, R> {
+struct VersionedRecordEnvelope<'a, R> {
     v: u32,
     r: &'a R,
 }
@@ -63,7 +63,7 @@ struct DeserializedEnvelope {
 
 /// The stored form of a record.
 pub(crate) fn encode<R: Record>(record: &R) -> Bytes {
-    let encoded = serde_json::to_vec(&SerializableEnvelope {
+    let encoded = serde_json::to_vec(&VersionedRecordEnvelope {
         v: R::VERSION,
         r: record,
     });

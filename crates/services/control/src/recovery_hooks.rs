@@ -9,7 +9,7 @@ use quorate_base::{AccountId, NodeId, RegionName, UnixMillis, ZoneName};
 use crate::catalog_draft::CatalogWorkingCopy;
 use crate::error::CatalogError;
 use crate::record::Record;
-use crate::view::View;
+use crate::watched_view::View;
 
 /// A service's part in a recovery. It only rewrites records: its controller and agents then do their usual work.
 ///
@@ -40,7 +40,10 @@ pub trait RecoveryHooks: Sync {
     }
 
     /// Lists the service's backups that a catalog copy describes.
-    fn archived(&self, backups: &CatalogWorkingCopy) -> Result<Vec<ArchivedBackup>, CatalogError>;
+    fn archived(
+        &self,
+        backups: &CatalogWorkingCopy,
+    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError>;
 
     /// The names of the archive objects that a backup's manifest lists, or why the manifest cannot be read.
     fn parts(&self, _manifest: &[u8]) -> Result<Vec<String>, String> {
@@ -66,7 +69,7 @@ pub trait RecoveryHooks: Sync {
     fn lose(
         &self,
         catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedBackup,
+        backup: &ArchivedResourceBackup,
         missing: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError>;
@@ -76,7 +79,7 @@ pub trait RecoveryHooks: Sync {
     fn mend(
         &self,
         _catalog: &mut CatalogWorkingCopy,
-        _backup: &ArchivedBackup,
+        _backup: &ArchivedResourceBackup,
         _damage: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
         Ok(DamageRemedy::None)
@@ -141,7 +144,7 @@ pub struct BackupObjects {
 
 /// One resource's backup in an archive: a snapshot, or a gapless stretch of archived log.
 #[derive(Debug, Clone, Serialize)]
-pub struct ArchivedBackup {
+pub struct ArchivedResourceBackup {
     /// The backup's name; none for an archived log.
     pub name: Option<String>,
     /// The resource that was backed up.
@@ -159,7 +162,7 @@ pub struct ArchivedBackup {
     pub objects: BackupObjects,
 }
 
-impl ArchivedBackup {
+impl ArchivedResourceBackup {
     /// Describes a snapshot: a backup that can be restored only to the time `at`.
     #[must_use]
     pub fn snapshot(
@@ -168,8 +171,8 @@ impl ArchivedBackup {
         at: UnixMillis,
         objects: BackupObjects,
         encrypted: bool,
-    ) -> ArchivedBackup {
-        ArchivedBackup {
+    ) -> ArchivedResourceBackup {
+        ArchivedResourceBackup {
             encrypted,
             name: Some(id.to_owned()),
             resource: resource.to_owned(),
@@ -228,14 +231,14 @@ pub enum ResourceRestoreStage {
 /// The nodes of a restored region that must start before any controller runs. Otherwise the first node would get every database
 /// copy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct AwaitedNodes(pub BTreeSet<NodeId>);
+pub struct NodesAwaitedAfterRestore(pub BTreeSet<NodeId>);
 
-impl AwaitedNodes {
-    /// The catalog id of the single `AwaitedNodes` record.
+impl NodesAwaitedAfterRestore {
+    /// The catalog id of the single `NodesAwaitedAfterRestore` record.
     pub const ID: &'static str = "nodes";
 }
 
-impl Record for AwaitedNodes {
+impl Record for NodesAwaitedAfterRestore {
     const TABLE: &'static str = "region/awaited";
     const VERSION: u32 = 1;
 }

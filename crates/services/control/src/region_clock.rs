@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 use quorate_region::transport::{RpcClient, RpcRouter};
 
 use crate::lease::NodeLeaseHandle;
@@ -79,7 +79,7 @@ pub fn serve_clocks(router: &mut RpcRouter) {
 /// known.
 pub async fn keep_time(
     node: NodeId,
-    voters: Vec<VoterContact>,
+    voters: Vec<VoterNodeAddress>,
     caller: Arc<RpcClient>,
     lease: NodeLeaseHandle,
     agreed: CancellationToken,
@@ -116,11 +116,12 @@ pub async fn keep_time(
 /// Reads the clocks of the other voters that answer, and adjusts each reading for the time elapsed since.
 async fn ask_others(
     own: &NodeId,
-    voters: &[VoterContact],
+    voters: &[VoterNodeAddress],
     caller: &Arc<RpcClient>,
 ) -> Vec<ClockReading> {
     let mut calls = JoinSet::new();
-    for VoterContact { node, address } in voters.iter().filter(|voter| voter.node != *own).cloned()
+    for VoterNodeAddress { node, address } in
+        voters.iter().filter(|voter| voter.node != *own).cloned()
     {
         let caller = caller.clone();
         calls.spawn(async move {

@@ -8,20 +8,20 @@ use std::time::Duration;
 use tokio::task::AbortHandle;
 
 use quorate_base::Revision;
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 use quorate_region::transport::RpcClient;
 
 use crate::catalog::{BoxedFuture, Catalog, CatalogBackend};
-use crate::config::{CATALOG_TIMEOUT, WATCH_WAIT};
 use crate::error::CatalogError;
+use crate::key_value_map::TxnOutcome;
 use crate::leader_client::{CatalogLeaderClient, RpcRetrySafety};
 use crate::messages::{
     BARRIER, COMMIT, NodeSessions, SESSIONS, WATCH, WatchRequest, WatchResponse,
 };
 use crate::replica::reach;
-use crate::store::TxnOutcome;
+use crate::timing_config::{CATALOG_TIMEOUT, WATCH_WAIT};
 use crate::txn::Txn;
-use crate::view::View;
+use crate::watched_view::View;
 
 /// Pause after a voter did not answer a watch.
 const WATCH_PAUSE: Duration = Duration::from_millis(200);
@@ -40,7 +40,7 @@ impl RemoteCatalog {
     /// Creates a catalog client that watches these voters, and keeps a local copy of their catalog. Must run within a tokio
     /// runtime.
     #[must_use]
-    pub fn follow(voters: Vec<VoterContact>, caller: Arc<RpcClient>) -> Arc<RemoteCatalog> {
+    pub fn follow(voters: Vec<VoterNodeAddress>, caller: Arc<RpcClient>) -> Arc<RemoteCatalog> {
         let view = View::default();
         let leader = Arc::new(CatalogLeaderClient::new(caller, voters));
         let watchers = leader
@@ -112,7 +112,7 @@ impl CatalogBackend for RemoteCatalog {
     }
 }
 
-async fn watch_voter(caller: Arc<RpcClient>, voter: VoterContact, view: View) {
+async fn watch_voter(caller: Arc<RpcClient>, voter: VoterNodeAddress, view: View) {
     let mut first_pauses = FIRST_PAUSES.iter();
     loop {
         let since = view.revision();

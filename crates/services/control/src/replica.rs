@@ -10,25 +10,25 @@ use tokio::time::Instant;
 
 use quorate_base::{NodeId, Revision};
 use quorate_consensus::{
-    GroupError, LeadershipStatus, RaftVoterConfig, SingleGroupVoter, VoterContact, voter_id,
+    GroupError, LeadershipStatus, RaftVoterConfig, SingleGroupVoter, VoterNodeAddress, voter_id,
 };
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
 use crate::catalog::{BoxedFuture, Catalog, CatalogBackend};
-use crate::config::{CATALOG_TIMEOUT, LeaseConfig, VOTER_TIMEOUT, WATCH_WAIT};
 use crate::error::CatalogError;
+use crate::key_value_map::TxnOutcome;
 use crate::leader_client::{CatalogLeaderClient, RpcRetrySafety};
 use crate::messages::{
-    BARRIER, COMMIT, LeaderReply, LeaseRenewalRequest, NodeSession, NodeSessions, RENEW, SESSIONS,
-    WATCH, WatchRequest, WatchResponse,
+    BARRIER, COMMIT, LeaderReply, LeaseRenewalRequest, NodeSessionStatus, NodeSessions, RENEW,
+    SESSIONS, WATCH, WatchRequest, WatchResponse,
 };
-use crate::node_exits::NodeExits;
+use crate::node_exit_detection::NodeExitTimes;
 use crate::node_record::NodeRecord;
-use crate::sessions::SessionTable;
+use crate::node_sessions::SessionTable;
 use crate::state_machine::CatalogStateMachine;
-use crate::store::TxnOutcome;
+use crate::timing_config::{CATALOG_TIMEOUT, LeaseConfig, VOTER_TIMEOUT, WATCH_WAIT};
 use crate::txn::Txn;
-use crate::view::View;
+use crate::watched_view::View;
 
 /// The leader's state that controllers must react to at once: its term, and each node's liveness and a marker that changes with
 /// each of its urgent reports.
@@ -57,7 +57,7 @@ pub struct CatalogReplica {
     renewed: Notify,
     /// The session state whose changes wake the controllers at once. [`CatalogReplica::monitor_sessions`] publishes it.
     urgent: watch::Sender<Option<ControllerWakeState>>,
-    deaths: NodeExits,
+    deaths: NodeExitTimes,
 }
 
 impl CatalogReplica {
@@ -66,8 +66,8 @@ impl CatalogReplica {
     /// # Errors
     /// `Unavailable` when the log cannot be read.
     pub fn open<'a>(
-        own: &'a VoterContact,
-        voters: Vec<VoterContact>,
+        own: &'a VoterNodeAddress,
+        voters: Vec<VoterNodeAddress>,
         folder: &'a Path,
         timing: &'a RaftVoterConfig,
         lease: LeaseConfig,
@@ -90,7 +90,7 @@ impl CatalogReplica {
                 caught_up_in: AtomicU64::new(0),
                 renewed: Notify::new(),
                 urgent: watch::Sender::default(),
-                deaths: NodeExits::default(),
+                deaths: NodeExitTimes::default(),
             }))
         })
     }
@@ -192,7 +192,7 @@ impl CatalogReplica {
                     .iter()
                     .filter_map(|stored| stored.id.parse().ok())
                     .map(|node: NodeId| table.session(&node, now, self.deaths.of(&node)))
-                    .collect::<Vec<NodeSession>>()
+                    .collect::<Vec<NodeSessionStatus>>()
             })
             .ok_or_else(|| CatalogError::Unavailable(String::from("this voter does not lead")))?;
         Ok(NodeSessions {
@@ -231,12 +231,13 @@ impl CatalogReplica {
             .sessions
             .iter()
             .filter(|session| others.contains(&voter_id(&session.node)));
-        let is_heard = |session: &NodeSession| {
+        let is_heard = |session: &NodeSessionStatus| {
             session
                 .silent_ms
                 .is_some_and(|ms| ms < self.lease.lease_ms / 2)
         };
-        let has_expired = |session: &NodeSession| !session.alive && session.ended_ms.is_none();
+        let has_expired =
+            |session: &NodeSessionStatus| !session.alive && session.ended_ms.is_none();
         sessions.sessions.iter().any(has_expired) && !others.is_empty() && !of_voters.any(is_heard)
     }
 
@@ -330,7 +331,7 @@ impl CatalogReplica {
         self.group.allow_elections(is_allowed);
     }
 
-    pub(crate) fn deaths(&self) -> &NodeExits {
+    pub(crate) fn deaths(&self) -> &NodeExitTimes {
         &self.deaths
     }
 

@@ -10,13 +10,13 @@ use quorate_consensus::ON_ITS_WAY;
 
 use crate::draining_nodes::DrainingNode;
 use crate::error::CatalogError;
-use crate::messages::{NodeSession, NodeSessions};
-use crate::view::View;
+use crate::messages::{NodeSessionStatus, NodeSessions};
+use crate::watched_view::View;
 
 /// A snapshot of the region's nodes.
 #[derive(Debug, Clone)]
 pub struct NodeRoster {
-    sessions: BTreeMap<NodeId, NodeSession>,
+    sessions: BTreeMap<NodeId, NodeSessionStatus>,
     /// For how long nodes have been without a session.
     away: BTreeMap<NodeId, Duration>,
     /// The nodes that are being decommissioned.
@@ -69,7 +69,7 @@ impl NodeRoster {
         let silences = sessions().filter(|session| !session.alive && session.ended_ms.is_none());
         let on_its_way_ms = u64::try_from(ON_ITS_WAY.as_millis()).unwrap_or(u64::MAX);
         let lost_ms = silences.filter_map(|session| session.silent_ms).min();
-        let is_there = |session: &NodeSession| {
+        let is_there = |session: &NodeSessionStatus| {
             let silent_ms = session.silent_ms?;
             let mut ended = sessions().filter(|other| other.node.zone() == session.node.zone());
             let after = |ended_ms: u64| silent_ms + on_its_way_ms < ended_ms;
@@ -143,7 +143,7 @@ mod tests {
 
     fn heard(sessions: &[(&str, Option<u64>, Option<u64>)]) -> Vec<String> {
         let session =
-            |(node, silent_ms, ended_ms): &(&str, Option<u64>, Option<u64>)| NodeSession {
+            |(node, silent_ms, ended_ms): &(&str, Option<u64>, Option<u64>)| NodeSessionStatus {
                 node: node.parse().unwrap(),
                 alive: ended_ms.is_none() && silent_ms.is_some_and(|ms| ms <= 2_000),
                 ended_ms: *ended_ms,

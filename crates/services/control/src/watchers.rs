@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard};
 
 use tokio::sync::watch;
 
-use crate::store::KeyChange;
+use crate::key_value_map::KeyChange;
 
 type WatchersByKey = HashMap<String, Vec<watch::Sender<()>>>;
 

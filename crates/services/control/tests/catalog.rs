@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::{NodeId, RegionName};
-use quorate_consensus::{RaftVoterConfig, VoterContact};
+use quorate_consensus::{RaftVoterConfig, VoterNodeAddress};
 use quorate_control::{
     Catalog, CatalogError, CatalogReplica, LeaseConfig, NodeLeaseHandle, NodeRecord, Record,
     RemoteCatalog, Txn,
@@ -37,7 +37,7 @@ fn note(text: &str) -> TestNoteRecord {
     }
 }
 
-struct RunningVoter {
+struct RunningTestVoter {
     replica: Arc<CatalogReplica>,
     server: JoinHandle<()>,
     forming: JoinHandle<()>,
@@ -48,7 +48,7 @@ struct CatalogTestCluster {
     ca: CertificateAuthority,
     map: InitialRegionLayout,
     timing: RaftVoterConfig,
-    running: Vec<Option<RunningVoter>>,
+    running: Vec<Option<RunningTestVoter>>,
 }
 
 impl CatalogTestCluster {
@@ -85,10 +85,10 @@ impl CatalogTestCluster {
         world
     }
 
-    fn voters(&self) -> Vec<VoterContact> {
+    fn voters(&self) -> Vec<VoterNodeAddress> {
         self.map
             .voters()
-            .map(|n| VoterContact {
+            .map(|n| VoterNodeAddress {
                 node: n.id.clone(),
                 address: n.address,
             })
@@ -137,7 +137,7 @@ impl CatalogTestCluster {
         // Bootstrap in the background: forming the Raft group waits for all voters, including those that start later.
         let forms = replica.clone();
         let forming = tokio::spawn(async move { forms.form().await.unwrap() });
-        self.running[at] = Some(RunningVoter {
+        self.running[at] = Some(RunningTestVoter {
             replica,
             server,
             forming,

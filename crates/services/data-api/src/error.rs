@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 
 /// The error of a Data API call.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,8 +68,8 @@ impl DataApiError {
     }
 }
 
-impl From<DataApiError> for ApiListenerError {
-    fn from(refusal: DataApiError) -> ApiListenerError {
+impl From<DataApiError> for ApiRequestRejection {
+    fn from(refusal: DataApiError) -> ApiRequestRejection {
         let status = match refusal {
             DataApiError::NoInstance | DataApiError::NoTransaction(_) => StatusCode::NOT_FOUND,
             DataApiError::Unavailable(_) => StatusCode::GATEWAY_TIMEOUT,
@@ -104,7 +104,7 @@ impl From<DataApiError> for ApiListenerError {
             DataApiError::Timeout => ("StatementTimeoutException", "Request timed out".into()),
             DataApiError::Unsupported(why) => ("UnsupportedResultException", why),
         };
-        ApiListenerError {
+        ApiRequestRejection {
             status,
             code,
             message,

@@ -5,17 +5,17 @@
 //! - A statement that may have run gets no error that SDKs retry.
 //! - A transaction is one connection of one gateway, and ends with it.
 
-mod cluster_lookup;
 mod error;
 mod mysql;
 mod placeholders;
 mod postgres;
 mod request;
 mod service;
+mod service_lookups;
 mod session;
 mod session_pool;
 mod statement_result;
 
-pub use cluster_lookup::{DataApiLookups, Dialect, WriterConnectionInfo};
 pub use error::DataApiError;
 pub use service::DataApiService;
+pub use service_lookups::{DataApiLookups, Dialect, WriterConnectionInfo};

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 
 use quorate_sql_lexer::{SqlTokenIterator, TokenKind};
 
-use crate::cluster_lookup::Dialect;
 use crate::error::DataApiError;
 use crate::request::SqlParameter;
+use crate::service_lookups::Dialect;
 
 /// A Data API statement whose named parameters (`:name`) are rewritten into the engine's own placeholders.
 #[derive(Default)]

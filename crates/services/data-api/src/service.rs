@@ -12,14 +12,14 @@ use tokio::time::timeout;
 use quorate_wire::call_permissions::{
     self, AuditCategory, PermissionsFuture, RequiredContextLevel,
 };
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::protocol::AwsWireProtocol;
 use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 
-use crate::cluster_lookup::DataApiLookups;
 use crate::error::DataApiError;
 use crate::placeholders::RewrittenStatement;
 use crate::request::DataApiRequest;
+use crate::service_lookups::DataApiLookups;
 use crate::session::{DatabaseLogin, SessionControlCommand};
 use crate::session_pool::{PooledSession, SessionPool};
 use crate::statement_result::joined;
@@ -268,7 +268,7 @@ impl AwsService for DataApiService {
         })
     }
 
-    fn refuse(&self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+    fn refuse(&self, request_id: &str, error: &ApiRequestRejection) -> Response<Bytes> {
         AwsWireProtocol::Json.error(request_id, error)
     }
 }
@@ -284,7 +284,7 @@ mod tests {
         let (sessions, held, transcript) = scripted();
         let request = || serde_json::from_value::<DataApiRequest>(body.clone()).unwrap();
         if let Err(refusal) = carry_out(sessions.clone(), held, operation, request()).await {
-            let status = ApiListenerError::from(refusal).status;
+            let status = ApiRequestRejection::from(refusal).status;
             assert_eq!(status.as_u16(), 400, "SDKs must not retry it");
         }
         let steps = transcript.lock().unwrap().clone();

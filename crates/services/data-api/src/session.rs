@@ -2,10 +2,10 @@
 
 use async_trait::async_trait;
 
-use crate::cluster_lookup::WriterConnectionInfo;
 use crate::error::DataApiError;
 use crate::placeholders::RewrittenStatement;
 use crate::request::SqlParameter;
+use crate::service_lookups::WriterConnectionInfo;
 use crate::statement_result::StatementResult;
 
 /// A transaction is rolled back after this long without a call.

@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
-use crate::cluster_lookup::Dialect;
 use crate::error::DataApiError;
 use crate::request::DataApiRequest;
+use crate::service_lookups::Dialect;
 use crate::session::{DatabaseLogin, DatabaseSession, IDLE_S, SessionControlCommand};
 use crate::{mysql, postgres};
 

@@ -7,13 +7,13 @@ use quorate_base::UnixMillis;
 use quorate_sdk::{ApiError, encode_segment, new_uuid};
 use serde_json::{Value, json};
 
-use crate::backlog::{BatchLimits, listed_bytes};
 use crate::batch_retry::{DeliveryBatch, created_s};
 use crate::filter::matches;
 use crate::model::{EventSourceMapping, ShardPosition};
 use crate::stream_feed::lane::ShardLaneWorker;
 use crate::stream_feed::pages::number_of;
 use crate::stream_feed::{RecordSink, StreamFeed, backoff};
+use crate::undelivered_records::{BatchLimits, listed_bytes};
 
 /// Lambda's limit on the payload of a synchronous invocation, less what surrounds the records.
 const RECORDS_BYTES_MAX: usize = (6 << 20) - r#"{"Records":[]}"#.len();

@@ -4,7 +4,6 @@
 //! Must not know how a table keeps its changes: it reads DynamoDB Streams.
 
 mod api;
-mod backlog;
 mod batch_retry;
 mod filter;
 mod kinesis;
@@ -12,16 +11,17 @@ mod lambda;
 mod log_export;
 mod model;
 mod notifications;
-mod region;
+mod stream_delivery_jobs;
 mod stream_feed;
+mod undelivered_records;
 
 pub use api::EventSourceMappingService;
 pub use kinesis::KinesisDestination;
 pub use log_export::{
-    LogEntryBatch, LogExport, LogExportDestination, LogExportScheduler, LogExportSource,
+    ExportedLogReader, LogEntryBatch, LogExport, LogExportDestination, LogExportScheduler,
 };
 pub use model::last_failure;
 pub use notifications::{
-    EventNotificationBackend, RevisionSnsMessages, SnsMessage, TopicSubscription, publish_events,
+    EventNotificationBackend, RevisionSnsMessages, SnsEventSubscription, SnsMessage, publish_events,
 };
-pub use region::DeliveryRegionContext;
+pub use stream_delivery_jobs::DeliveryRegionContext;

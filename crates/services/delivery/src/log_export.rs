@@ -54,7 +54,7 @@ pub struct LogEntryBatch {
 }
 
 /// The source of the database and cache logs that are exported.
-pub trait LogExportSource: Send + Sync + 'static {
+pub trait ExportedLogReader: Send + Sync + 'static {
     /// The handle that identifies one exported log.
     type Log: Ord + Clone + Send + Sync;
 
@@ -97,7 +97,7 @@ pub enum LogExportJob<L> {
     Forget(String),
 }
 
-impl<S: LogExportSource> LeasedJobs for LogExportScheduler<S> {
+impl<S: ExportedLogReader> LeasedJobs for LogExportScheduler<S> {
     const NAME: &'static str = "log-exports";
     type Key = LogExportJob<S::Log>;
 
@@ -200,7 +200,7 @@ fn batches(entries: &[String]) -> Vec<Vec<&str>> {
     batches
 }
 
-impl<S: LogExportSource> LogExportScheduler<S> {
+impl<S: ExportedLogReader> LogExportScheduler<S> {
     fn count(&self, target: &LogExportDestination, metric: &str, value: f64) {
         let (LogExportDestination::Stream(name, _) | LogExportDestination::Firehose(name)) = target;
         self.recorder.sample(

@@ -24,7 +24,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 const LOOK_BACK_MS: u64 = 30_000;
 
 /// An active event subscription, whose events are published to an SNS topic.
-pub struct TopicSubscription {
+pub struct SnsEventSubscription {
     /// The event subscription's id, unique in the region.
     pub id: String,
     /// An SNS topic's ARN.
@@ -51,7 +51,7 @@ pub trait EventNotificationBackend: Send + Sync + 'static {
     fn inputs(&self) -> Vec<String>;
 
     /// The active subscriptions.
-    fn subscriptions(&self, view: &View) -> Result<Vec<TopicSubscription>, CatalogError>;
+    fn subscriptions(&self, view: &View) -> Result<Vec<SnsEventSubscription>, CatalogError>;
 
     /// Finds the first catalog transaction after the revision `after` that has events for the subscription `id`, and returns their
     /// SNS messages. Events before `since` are skipped. The subscription may already have ended.

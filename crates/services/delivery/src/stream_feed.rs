@@ -16,15 +16,15 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use quorate_base::{Backoff, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Txn};
 use quorate_sdk::{ApiError, RegionApiClient};
-use quorate_wire::client::text;
+use quorate_wire::in_process_client::text;
 use serde_json::{Value, json};
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 use tokio::time::sleep;
 
 use self::lane::ShardLaneWorker;
 use self::pages::{ShardPageCache, number_of};
-use crate::backlog::{BatchLimits, RecordBacklog};
 use crate::model::{ShardPosition, StreamCheckpoint};
+use crate::undelivered_records::{BatchLimits, RecordBacklog};
 
 pub(crate) const API: &str = "dynamodbstreams";
 pub(crate) const BUSY_POLL: Duration = Duration::from_millis(40);
@@ -57,7 +57,7 @@ pub(crate) fn key_hash(record: &Value) -> u64 {
     xxhash_rust::xxh3::xxh3_64(record["dynamodb"]["Keys"].to_string().as_bytes())
 }
 
-pub(crate) struct FeedProgress {
+pub(crate) struct StreamConsumerProgress {
     pub(crate) checkpoint: StreamCheckpoint,
     /// The present error of each lane that has one, by shard and index.
     pub(crate) failures: BTreeMap<(String, usize), String>,
@@ -67,7 +67,7 @@ pub(crate) struct StreamFeed<'a> {
     pub(crate) client: RegionApiClient,
     /// Into how many lanes each shard's records are divided.
     pub(crate) lanes: usize,
-    pub(crate) progress: watch::Sender<FeedProgress>,
+    pub(crate) progress: watch::Sender<StreamConsumerProgress>,
     catalog: &'a Catalog,
     id: &'a str,
     stream_arn: String,
@@ -87,7 +87,7 @@ impl<'a> StreamFeed<'a> {
         lanes: usize,
     ) -> Result<Self, CatalogError> {
         let stored = catalog.read::<StreamCheckpoint>(id).await?;
-        let progress = watch::Sender::new(FeedProgress {
+        let progress = watch::Sender::new(StreamConsumerProgress {
             checkpoint: stored.map(|stored| stored.record).unwrap_or_default(),
             failures: BTreeMap::new(),
         });
@@ -132,7 +132,7 @@ impl<'a> StreamFeed<'a> {
 
     /// Stores checkpoints in the catalog as they change. The writes are unconditional: each checkpoint is consistent, and an old
     /// one only repeats records.
-    async fn store_checkpoints(&self, mut changes: watch::Receiver<FeedProgress>) {
+    async fn store_checkpoints(&self, mut changes: watch::Receiver<StreamConsumerProgress>) {
         while changes.changed().await.is_ok() {
             let txn = Txn::new().put(self.id, &changes.borrow_and_update().checkpoint);
             if let Err(error) = self.catalog.commit(txn).await {

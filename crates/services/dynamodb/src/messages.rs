@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_dynamo_global::{
-    OutboundReplicationProgress, PeerRegionReply, ReplicationBacklog, ReplicationRequest,
-    ReplicationSyncParameters,
+    OutboundReplicationProgress, PeerRegionReply, ReplicationBacklog,
+    ReplicationProgressPrerequisites, ReplicationRequest,
 };
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{
-    BulkLoadBatch, ChangeConsumerId, ChangeConsumers, ChangeLogSnapshot, ChangePage,
+    BulkLoadBatch, ChangeConsumerId, ChangeConsumers, ChangeLogReadView, ChangePage,
     ChangeSequence, GsiBackfillPage, GsiOutboxEntry, GsiSenderId, ItemChange, ItemWriteRejection,
     ItemWriteResponse, PartitionSpec, QueryPageRequest, RegionalReplicaId, ResultPage,
     ScanPageRequest, ShardId, TxnId, WriteOp,
@@ -49,12 +49,12 @@ pub(crate) enum ReadConsistency {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct PartitionRequest {
     pub(crate) partition: PartitionNumber,
-    pub(crate) op: PartitionOp,
+    pub(crate) op: PartitionRpcOperation,
 }
 
 /// An operation that a replica of a DynamoDB partition is asked to perform.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum PartitionOp {
+pub(crate) enum PartitionRpcOperation {
     /// Reads one item.
     Get {
         key: Item,
@@ -111,7 +111,7 @@ pub(crate) enum PartitionOp {
     /// A global table replication request from another region, for the partition's leader.
     Peer(RegionalReplicaId, Box<ReplicationRequest>),
     /// Asks the leader of the partition that owns this hash position for its cross-region replication progress.
-    Standing(u64, ReplicationSyncParameters),
+    Standing(u64, ReplicationProgressPrerequisites),
     /// Asks the leader for a new GSI's rows, derived from a page of items that starts at this storage key. Only for nodes that
     /// support bulk loads.
     IndexRows(IndexNumber, Vec<u8>),
@@ -218,7 +218,7 @@ pub(crate) enum PartitionResponse {
     /// The partition has applied the transaction's commit or abort to its items, up to this hash position. After a split, items at
     /// later positions belong to another partition.
     Finished(u64),
-    Extent(Box<ChangeLogSnapshot>),
+    Extent(Box<ChangeLogReadView>),
     Shard(ShardPage),
     /// A page of changes; none if they have been trimmed.
     Changes(Option<ChangePage>),
@@ -284,7 +284,7 @@ pub(crate) struct NodeStatusRequest;
 
 /// One replica's status, in a node's report on all its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ReplicaStatusEntry {
+pub(crate) struct PartitionReplicaStatus {
     pub(crate) partition: PartitionNumber,
     pub(crate) measured: ReplicaStats,
     /// The index of the last entry of the replica's Raft log.

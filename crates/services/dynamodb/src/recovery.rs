@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy, DamageRemedy,
-    Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord, key_of,
+    ArchivedResourceBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy,
+    DamageRemedy, Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord,
+    key_of,
 };
 
 use crate::model::{
     BackupRestorePoint, BackupState, DataFolderId, FailedRestore, IndexStatus, NewTableDataSource,
-    NodeDataFolderRecord, PartitionRecord, PartitionState, SettingsToReenable, TableBackupOrigin,
+    NodeFolderAndFeatures, PartitionRecord, PartitionState, SettingsToReenable, TableBackupKind,
     TableBackupRecord, TableChangeConsumers, TableRecord, TableStatus,
 };
 use crate::transaction_ledger;
@@ -25,7 +26,7 @@ impl RecoveryHooks for TableRecoveryHooks {
 
     fn local_tables(&self) -> &'static [&'static str] {
         &[
-            NodeDataFolderRecord::TABLE,
+            NodeFolderAndFeatures::TABLE,
             PartitionRecord::TABLE,
             FailedRestore::TABLE,
         ]
@@ -35,14 +36,17 @@ impl RecoveryHooks for TableRecoveryHooks {
         &[TableBackupRecord::TABLE]
     }
 
-    fn archived(&self, backups: &CatalogWorkingCopy) -> Result<Vec<ArchivedBackup>, CatalogError> {
+    fn archived(
+        &self,
+        backups: &CatalogWorkingCopy,
+    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError> {
         let row = |StoredRecord { id, record, .. }: StoredRecord<TableBackupRecord>| {
             let latest = last_point_in_time(&record)?;
             let (earliest, _) = record.window(latest);
-            Some(ArchivedBackup {
+            Some(ArchivedResourceBackup {
                 name: Some(name_of(&record)),
                 earliest,
-                ..ArchivedBackup::snapshot(
+                ..ArchivedResourceBackup::snapshot(
                     &id,
                     &record.table_name,
                     latest,
@@ -65,7 +69,7 @@ impl RecoveryHooks for TableRecoveryHooks {
         };
         let name = name_of(&backup);
         let backup = TableBackupRecord {
-            kind: TableBackupOrigin::Asked(name.clone()),
+            kind: TableBackupKind::Asked(name.clone()),
             ..closed(backup)
         };
         Ok(catalog.add(id, &backup).map(|_| name))
@@ -81,7 +85,7 @@ impl RecoveryHooks for TableRecoveryHooks {
     fn lose(
         &self,
         catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedBackup,
+        backup: &ArchivedResourceBackup,
         _: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -95,11 +99,11 @@ impl RecoveryHooks for TableRecoveryHooks {
     fn mend(
         &self,
         catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedBackup,
+        backup: &ArchivedResourceBackup,
         _: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
         let is_growing = |it: &TableBackupRecord| {
-            it.state == BackupState::Open && matches!(it.kind, TableBackupOrigin::Continuous(_))
+            it.state == BackupState::Open && matches!(it.kind, TableBackupKind::Continuous(_))
         };
         let Some(mut record) = catalog
             .read::<TableBackupRecord>(&backup.id)?
@@ -136,11 +140,11 @@ impl RecoveryHooks for TableRecoveryHooks {
         zone: &ZoneName,
         _: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
-        for StoredRecord { id, record, .. } in catalog.list::<NodeDataFolderRecord>()? {
+        for StoredRecord { id, record, .. } in catalog.list::<NodeFolderAndFeatures>()? {
             if id.parse().is_ok_and(|node: NodeId| node.zone() != *zone) {
                 catalog.put(
                     &id,
-                    &NodeDataFolderRecord {
+                    &NodeFolderAndFeatures {
                         home: DataFolderId::LOST,
                         ..record
                     },
@@ -198,7 +202,7 @@ fn begin_anew(
     let name = backup.table_name.clone();
     if let Some(mut table) = catalog.read::<TableRecord>(&name)? {
         table.taps.end_backup(backup.tap);
-        if matches!(backup.kind, TableBackupOrigin::Continuous(_)) {
+        if matches!(backup.kind, TableBackupKind::Continuous(_)) {
             let next = TableBackupRecord::begin(&name, &mut table, backup.kind.clone(), now);
             catalog.put(&next.id(), &next);
             backup.table = table.clone();
@@ -218,7 +222,7 @@ fn last_point_in_time(backup: &TableBackupRecord) -> Option<UnixMillis> {
     let chain = &backup.chain;
     let point_in_time = match (&backup.kind, backup.state) {
         (_, BackupState::Deleting) => return None,
-        (TableBackupOrigin::Asked(_), _) | (_, BackupState::Whole) => backup.point_in_time?,
+        (TableBackupKind::Asked(_), _) | (_, BackupState::Whole) => backup.point_in_time?,
         _ => UnixMillis(chain.end.settled_ms.checked_sub(1)?),
     };
     (chain.reaches(point_in_time) && chain.base_for(point_in_time).is_some())
@@ -227,8 +231,8 @@ fn last_point_in_time(backup: &TableBackupRecord) -> Option<UnixMillis> {
 
 fn name_of(backup: &TableBackupRecord) -> String {
     match &backup.kind {
-        TableBackupOrigin::Asked(name) => name.clone(),
-        TableBackupOrigin::Continuous(_) | TableBackupOrigin::OfDeleted => {
+        TableBackupKind::Asked(name) => name.clone(),
+        TableBackupKind::Continuous(_) | TableBackupKind::OfDeleted => {
             format!("{}-continuous", backup.table_name)
         }
     }
@@ -248,8 +252,8 @@ fn closed(mut backup: TableBackupRecord) -> TableBackupRecord {
         .point_in_time
         .map_or(BackupState::Deleting, |_| BackupState::Whole);
     backup.trouble = None;
-    if matches!(backup.kind, TableBackupOrigin::Continuous(_)) {
-        backup.kind = TableBackupOrigin::OfDeleted;
+    if matches!(backup.kind, TableBackupKind::Continuous(_)) {
+        backup.kind = TableBackupKind::OfDeleted;
     }
     backup
 }

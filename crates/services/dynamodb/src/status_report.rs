@@ -14,7 +14,7 @@ use quorate_control::{Catalog, CatalogError, NodeRecord, StoredRecord};
 use quorate_dynamo_global::ReplicationBacklog;
 use quorate_region::transport::RpcClient;
 
-use crate::messages::{CENSUS, NodeStatusRequest, ReplicaStatusEntry};
+use crate::messages::{CENSUS, NodeStatusRequest, PartitionReplicaStatus};
 use crate::model::{
     IndexNumber, PartitionNumber, PartitionRecord, PartitionState, TableBillingMode, TableRecord,
     TableStatus,
@@ -81,12 +81,12 @@ pub struct PartitionStatusReport {
     /// The nodes that do not report their replica. The partition is degraded if there are any.
     pub missing: Vec<NodeId>,
     /// The replica move or rebuild in progress, if any.
-    pub moving: Option<ReplicaMoveReport>,
+    pub moving: Option<OngoingReplicaMove>,
 }
 
 /// A replica move in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ReplicaMoveReport {
+pub struct OngoingReplicaMove {
     /// The node from which the replica is moved.
     pub leaves: NodeId,
     /// The node to which the replica is moved. It equals the source node when a replica that lost its data is rebuilt in place.
@@ -150,7 +150,7 @@ impl TableStatusCollector {
             let address = stored.record.address;
             under_way.spawn(async move {
                 let call = caller.call(&node, address, CENSUS, &NodeStatusRequest, ANSWER_TIMEOUT);
-                let answer: Result<Vec<ReplicaStatusEntry>, _> = call.await;
+                let answer: Result<Vec<PartitionReplicaStatus>, _> = call.await;
                 (node, answer)
             });
         }
@@ -169,7 +169,7 @@ impl TableStatusCollector {
 }
 
 /// The replies about each partition, by node.
-type PartitionStatusReplies = HashMap<PartitionNumber, BTreeMap<NodeId, ReplicaStatusEntry>>;
+type PartitionStatusReplies = HashMap<PartitionNumber, BTreeMap<NodeId, PartitionReplicaStatus>>;
 
 fn survey_table(
     table: &StoredRecord<TableRecord>,
@@ -233,7 +233,7 @@ fn survey_partition(
     table: &TableRecord,
     number: PartitionNumber,
     record: &PartitionRecord,
-    replies: Option<&BTreeMap<NodeId, ReplicaStatusEntry>>,
+    replies: Option<&BTreeMap<NodeId, PartitionReplicaStatus>>,
 ) -> PartitionStatusReport {
     let reply = |node: &NodeId| replies.and_then(|replies| replies.get(node));
     let all = replies.into_iter().flatten();
@@ -299,7 +299,7 @@ fn survey_partition(
             .filter(|node| reply(node).is_none())
             .cloned()
             .collect(),
-        moving: record.moving.as_ref().map(|moving| ReplicaMoveReport {
+        moving: record.moving.as_ref().map(|moving| OngoingReplicaMove {
             leaves: moving.leaves.clone(),
             joins: moving.joins.clone(),
         }),
@@ -317,8 +317,8 @@ mod tests {
         region.zone(zone).node(1)
     }
 
-    fn counted(leads: bool, applied: u64, matched: Vec<(NodeId, u64)>) -> ReplicaStatusEntry {
-        ReplicaStatusEntry {
+    fn counted(leads: bool, applied: u64, matched: Vec<(NodeId, u64)>) -> PartitionReplicaStatus {
+        PartitionReplicaStatus {
             partition: PartitionNumber(1),
             measured: ReplicaStats {
                 leads,
@@ -335,7 +335,7 @@ mod tests {
         }
     }
 
-    fn survey(replies: &[(char, ReplicaStatusEntry)]) -> PartitionStatusReport {
+    fn survey(replies: &[(char, PartitionReplicaStatus)]) -> PartitionStatusReport {
         let record = PartitionRecord {
             table_name: "t".into(),
             table: crate::model::TableNumber(1),

@@ -17,7 +17,7 @@ use quorate_dynamo_store::{TxnId, WriteOp};
 use crate::messages::TransactionDecision;
 use crate::model::{
     AttributeDefinition, IndexNumber, KeyRole, KeySchemaEntry, TableBillingMode, TableClass,
-    TableNumber, TableRecord, TableStatus, ThroughputSettings, TtlSetting, TtlStatus,
+    TableNumber, TableOrIndexThroughput, TableRecord, TableStatus, TtlSetting, TtlStatus,
 };
 use crate::routing::TableHashPosition;
 
@@ -93,7 +93,7 @@ pub(crate) fn record(number: TableNumber, now: UnixMillis) -> TableRecord {
         last_index: IndexNumber::TABLE,
         billing: TableBillingMode::PayPerRequest,
         on_demand_since: Some(now),
-        throughput: ThroughputSettings::default(),
+        throughput: TableOrIndexThroughput::default(),
         class: TableClass::Standard,
         class_changed_at: None,
         sse_key_arn: None,

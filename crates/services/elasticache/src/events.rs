@@ -4,7 +4,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{Txn, event_id};
 
 use crate::model::{
-    Cache, CacheEventSourceType, CacheKind, CacheSettings, CacheStatus, DesiredCacheState, Event,
+    Cache, CacheEventSourceType, CacheKind, CacheRunIntent, CacheSettings, CacheStatus, Event,
     MemberLifecycleState, MemberNumber, ShardNumber, Snapshot,
 };
 
@@ -50,7 +50,7 @@ pub(crate) fn failover(
 /// A creation or a deletion has one event for the whole cache, and users do not see a serverless cache's members.
 pub(crate) fn membership_changes(id: &str, before: &Cache, after: &Cache) -> Vec<String> {
     if after.status == CacheStatus::Creating
-        || after.desired != DesiredCacheState::Running
+        || after.desired != CacheRunIntent::Running
         || after.settings.is_serverless()
     {
         return Vec::new();

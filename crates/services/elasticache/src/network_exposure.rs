@@ -1,18 +1,18 @@
 //! The endpoints, engine ports and security groups of caches.
 
 use quorate_control::{
-    AddressChanges, CatalogError, DecodedTableCache, EndpointAddress, ExposedEndpoint,
-    ResourceNetworkExposure, ServiceWithEndpoints, StoredRecord, Txn, View, key_of,
-    readdress_table,
+    CatalogError, DecodedTableCache, EndpointAddress, EndpointAddressRemapping,
+    EndpointOwningService, EndpointWithServingNodes, ResourceNetworkExposure, StoredRecord, Txn,
+    View, key_of, readdress_table,
 };
 
 use crate::decide::cluster_mode::bus_port;
 use crate::model::{Cache, CacheKind, NodeSentinelAddresses};
 
 /// Describes ElastiCache's resources to the region's network.
-pub struct CacheNetworkHook;
+pub struct CacheEndpointSource;
 
-impl ServiceWithEndpoints for CacheNetworkHook {
+impl EndpointOwningService for CacheEndpointSource {
     fn keys(&self) -> Vec<String> {
         vec![key_of::<Cache>(""), key_of::<NodeSentinelAddresses>("")]
     }
@@ -29,7 +29,7 @@ impl ServiceWithEndpoints for CacheNetworkHook {
         &self,
         view: &View,
         txn: Txn,
-        changes: &AddressChanges,
+        changes: &EndpointAddressRemapping,
     ) -> Result<Txn, CatalogError> {
         readdress_table(view, txn, changes, addresses)
     }
@@ -50,12 +50,13 @@ fn of_cache(
         writer.into_iter().chain(shard.replicas().map(|it| it.1))
     });
     let nodes = in_turn.filter_map(|member| member.node.clone());
-    let mut endpoints = vec![ExposedEndpoint::new(record.endpoint, port, nodes)];
+    let mut endpoints = vec![EndpointWithServingNodes::new(record.endpoint, port, nodes)];
     let reader_port = port.saturating_add(settings.is_serverless().into());
     let reader = record.reader;
-    endpoints.extend(reader.map(|at| ExposedEndpoint::new(at, reader_port, None)));
+    endpoints.extend(reader.map(|at| EndpointWithServingNodes::new(at, reader_port, None)));
     let own = members.clone().filter(|it| it.endpoint != record.endpoint);
-    endpoints.extend(own.map(|it| ExposedEndpoint::new(it.endpoint, port, it.node.clone())));
+    endpoints
+        .extend(own.map(|it| EndpointWithServingNodes::new(it.endpoint, port, it.node.clone())));
 
     let mut servers: Vec<_> = members.filter_map(|member| member.address).collect();
     if settings.cluster_mode {

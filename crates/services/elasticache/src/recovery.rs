@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedBackup, BackupObjects, CatalogError, CatalogWorkingCopy, Record, RecoveryHooks,
+    ArchivedResourceBackup, BackupObjects, CatalogError, CatalogWorkingCopy, Record, RecoveryHooks,
     ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord, View, is_object_of, key_of,
 };
 
 use crate::model::{
-    Cache, CacheStatus, ClientAuth, DesiredCacheState, Event, HostEngineList, MemberLifecycleState,
+    Cache, CacheRunIntent, CacheStatus, ClientAuth, Event, HostEngineList, MemberLifecycleState,
     NodeSentinelAddresses, QueuedCacheOperation, Shard, ShardMember, SlotRange, Snapshot,
     SnapshotStatus, SnapshotTrigger,
 };
@@ -46,9 +46,12 @@ impl RecoveryHooks for CacheDisasterRecovery {
             .is_some())
     }
 
-    fn archived(&self, backups: &CatalogWorkingCopy) -> Result<Vec<ArchivedBackup>, CatalogError> {
+    fn archived(
+        &self,
+        backups: &CatalogWorkingCopy,
+    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError> {
         let row = |StoredRecord { id, record, .. }: StoredRecord<Snapshot>| {
-            ArchivedBackup::snapshot(
+            ArchivedResourceBackup::snapshot(
                 &id,
                 &record.cache,
                 record.created_at,
@@ -87,7 +90,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
     fn lose(
         &self,
         _: &mut CatalogWorkingCopy,
-        backup: &ArchivedBackup,
+        backup: &ArchivedResourceBackup,
         _: &BTreeSet<String>,
         _: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -301,13 +304,13 @@ fn recreate_from_snapshot(
         .orders
         .retain(|order| matches!(order, QueuedCacheOperation::RemoveShards(_)));
     let stays = cache.desired
-        != DesiredCacheState::Deleted {
+        != CacheRunIntent::Deleted {
             final_snapshot: None,
         };
     if stays {
         cache.restore_from = latest.map(|snapshot| snapshot.id);
         (cache.desired, cache.status, cache.status_detail) =
-            (DesiredCacheState::Running, CacheStatus::Creating, None);
+            (CacheRunIntent::Running, CacheStatus::Creating, None);
     }
     catalog.put(&id, &cache);
     Ok(stays.then_some(fate))

@@ -17,9 +17,9 @@ use quorate_base::{Epoch, NodeId, RegionName, UnixMillis};
 use quorate_control::{Catalog, LeaseConfig, NodeLeaseHandle, Txn};
 use quorate_elasticache::agent::{AgentConfig, InstalledEngines, SharedAgentContext, run_agent};
 use quorate_elasticache::model::{
-    Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
-    DesiredCacheState, Event, HostEngineList, MemberLifecycleState, MemberNumber,
-    NodeSentinelAddresses, PendingChanges, PlannedSwitchover, Shard, ShardMember, ShardNumber,
+    Cache, CacheEngine, CacheKind, CacheRunIntent, CacheSettings, CacheShardLayout, CacheStatus,
+    ClientAuth, Event, HostEngineList, MemberLifecycleState, MemberNumber, NodeSentinelAddresses,
+    PendingChanges, PlannedSwitchover, Shard, ShardMember, ShardNumber,
 };
 use quorate_engines::{EngineOsAccount, find_memcached, find_redis};
 use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
@@ -199,10 +199,10 @@ fn record(kind: CacheKind, engine: CacheEngine, version: &str) -> Cache {
         },
         pending: PendingChanges::default(),
         orders: Vec::new(),
-        desired: DesiredCacheState::Running,
+        desired: CacheRunIntent::Running,
         status: CacheStatus::Creating,
         status_detail: None,
-        topology: CacheTopology {
+        topology: CacheShardLayout {
             shards: BTreeMap::from([(SHARD, shard)]),
         },
         endpoint: 7000.into(),
@@ -392,7 +392,7 @@ async fn members_restart_and_go(world: &AgentFixture) {
         .await;
     world
         .change(|cache| {
-            cache.desired = DesiredCacheState::Deleted {
+            cache.desired = CacheRunIntent::Deleted {
                 final_snapshot: None,
             }
         })

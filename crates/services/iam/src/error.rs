@@ -5,14 +5,14 @@ use quorate_wire::framework::{ApiCallError, ErrorCodeTable};
 
 use quorate_control::{CatalogError, ConflictAwareError};
 use quorate_policy::MalformedPolicy;
-use quorate_wire::error::{ApiListenerError, ParameterError, UNAVAILABLE, absent, bad};
-use quorate_wire::query::QueryError;
+use quorate_wire::error::{ApiRequestRejection, ParameterError, UNAVAILABLE, absent, bad};
+use quorate_wire::query::QueryParseError;
 
 pub(crate) type Result<T, E = IamError> = std::result::Result<T, E>;
 
 quorate_wire::error_table!(IamError {
-    Frame(error: ApiListenerError) => (error.status, error.code), "{}", error.message;
-    Query(error: QueryError) => (error.status(), error.code()), "{error}";
+    Frame(error: ApiRequestRejection) => (error.status, error.code), "{}", error.message;
+    Query(error: QueryParseError) => (error.status(), error.code()), "{error}";
     Catalog(error: CatalogError) => UNAVAILABLE, "{error}";
     Invalid(why: String) => bad("ValidationError"), "{why}";
     Malformed(why: MalformedPolicy) => bad("MalformedPolicyDocument"), "{why}";
@@ -77,10 +77,10 @@ impl From<ParameterError> for IamError {
     }
 }
 
-impl From<IamError> for ApiListenerError {
-    fn from(error: IamError) -> ApiListenerError {
+impl From<IamError> for ApiRequestRejection {
+    fn from(error: IamError) -> ApiRequestRejection {
         let (status, code) = error.wire();
-        ApiListenerError {
+        ApiRequestRejection {
             status,
             code,
             message: error.to_string(),

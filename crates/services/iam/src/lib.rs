@@ -17,5 +17,5 @@ pub use api::{IamService, StsService};
 pub use authorization::{AuthenticatedCaller, Authorizer, PolicyEnforcementMode};
 pub use directory::{IamDirectory, ResolvedAccessKey};
 pub use error::IamError;
-pub use limited_keys::{LimitedAccessKey, LimitedKeyScope};
+pub use limited_keys::{IamUserAccessKey, LimitedKeyScope};
 pub use model::{AdminAccessKeyRecord, generate_key};

@@ -33,7 +33,7 @@ pub struct LimitedKeyScope {
 }
 
 /// An IAM user's access key.
-pub struct LimitedAccessKey {
+pub struct IamUserAccessKey {
     /// The access key id.
     pub id: String,
     /// The secret access key.
@@ -94,9 +94,9 @@ impl LimitedKeyScope {
     }
 }
 
-fn describe(user: &IamEntity, id: &str) -> LimitedAccessKey {
+fn describe(user: &IamEntity, id: &str) -> IamUserAccessKey {
     let key = &user.keys[id];
-    LimitedAccessKey {
+    IamUserAccessKey {
         id: id.to_owned(),
         secret: key.secret.clone(),
         user: user.name.clone(),
@@ -115,7 +115,7 @@ impl AccountSnapshot {
         account: &AccountId,
         name: Option<&str>,
         limits: &LimitedKeyScope,
-    ) -> Result<LimitedAccessKey> {
+    ) -> Result<IamUserAccessKey> {
         let name = name.map_or_else(|| generate_id("key-", 8).to_lowercase(), str::to_owned);
         let mut user = IamEntity::new(EntityKind::User, account.as_str(), PATH, &name);
         user.inline
@@ -128,7 +128,7 @@ impl AccountSnapshot {
 
     /// The keys of all users.
     #[must_use]
-    pub fn user_keys(&self) -> Vec<LimitedAccessKey> {
+    pub fn user_keys(&self) -> Vec<IamUserAccessKey> {
         self.all()
             .flat_map(|user| user.keys.keys().map(move |id| describe(user, id)))
             .collect()

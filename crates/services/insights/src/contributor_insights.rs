@@ -13,8 +13,8 @@ use quorate_metrics::MetricRecorder;
 use quorate_wire::framework::ApiCallError;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::load::{LoadTimeSeries, PeriodSamples, QueryTimeRange, SessionDimensions};
-use crate::region_history::InsightsRegion;
+use crate::region_history::InsightsRegionDependencies;
+use crate::session_counts::{LoadTimeSeries, PeriodSamples, QueryTimeRange, SessionDimensions};
 
 pub(crate) const RETENTION_DAYS: u64 = 15;
 /// The most hot keys stored per rule, minute and gateway. The rest are summed into one count without a key.
@@ -35,7 +35,7 @@ pub(crate) fn resource_of(rule: &str) -> String {
 /// Stores a gateway's hottest keys each minute, until the future is dropped.
 pub async fn store_hot_keys(
     usage: Arc<UsageMetrics>,
-    region: InsightsRegion,
+    region: InsightsRegionDependencies,
     recorder: MetricRecorder,
 ) {
     let gateway = format!("{:x}", rand::random::<u64>());
@@ -79,7 +79,7 @@ fn minute(gateway: &str, at_s: u64, counts: ContributorKeyCounts) -> LoadTimeSer
     load
 }
 
-impl InsightRuleReader for InsightsRegion {
+impl InsightRuleReader for InsightsRegionDependencies {
     fn contributions<'a>(
         &'a self,
         name: &'a str,

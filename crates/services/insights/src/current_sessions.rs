@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_control::NodeRecord;
-use quorate_engines::{SessionMonitor, SessionWaitEvent, UserSession};
-use quorate_rds::monitored_instances::MonitoredInstance;
+use quorate_engines::{SessionAdminConnection, SessionWaitEvent, UserSession};
+use quorate_rds::monitored_instances::InstanceMonitoringTarget;
 use quorate_rds_agent::NodeAgentContext;
 use quorate_region::transport::RpcRouter;
 use quorate_sql_lexer::Dialect;
@@ -13,7 +13,7 @@ use quorate_wire::framework::ApiCallError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::region_history::InsightsRegion;
+use crate::region_history::InsightsRegionDependencies;
 use crate::statement_redaction::without_literals;
 
 const LIST: &str = "insights.sessions";
@@ -45,7 +45,7 @@ pub struct RedactedSession {
 }
 
 impl RedactedSession {
-    pub(crate) fn of(session: UserSession, instance: &MonitoredInstance) -> RedactedSession {
+    pub(crate) fn of(session: UserSession, instance: &InstanceMonitoringTarget) -> RedactedSession {
         let dialect = if instance.program.traits().greets_first {
             Dialect::Mysql
         } else {
@@ -76,8 +76,8 @@ impl RedactedSession {
 
 pub(crate) async fn connect(
     host: &NodeAgentContext,
-    instance: &MonitoredInstance,
-) -> Result<Box<dyn SessionMonitor>, String> {
+    instance: &InstanceMonitoringTarget,
+) -> Result<Box<dyn SessionAdminConnection>, String> {
     host.server_of(&instance.server)
         .ok_or("its engine is not running")?
         .monitor_sessions()
@@ -85,8 +85,9 @@ pub(crate) async fn connect(
         .map_err(|error| error.to_string())
 }
 
-fn find(host: &NodeAgentContext, resource: &str) -> Result<MonitoredInstance, String> {
-    let all = MonitoredInstance::all(host.catalog.view()).map_err(|error| error.to_string())?;
+fn find(host: &NodeAgentContext, resource: &str) -> Result<InstanceMonitoringTarget, String> {
+    let all =
+        InstanceMonitoringTarget::all(host.catalog.view()).map_err(|error| error.to_string())?;
     all.into_iter()
         .find(|it| it.resource_id == resource)
         .ok_or_else(|| String::from("it is not on this node"))
@@ -126,10 +127,10 @@ pub fn route_sessions(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     });
 }
 
-impl InsightsRegion {
+impl InsightsRegionDependencies {
     async fn ask_node<A: DeserializeOwned>(
         &self,
-        instance: &MonitoredInstance,
+        instance: &InstanceMonitoringTarget,
         method: &'static str,
         question: impl Serialize,
     ) -> Result<A, ApiCallError> {
@@ -164,7 +165,7 @@ impl InsightsRegion {
 
     pub(crate) async fn sessions(
         &self,
-        instance: &MonitoredInstance,
+        instance: &InstanceMonitoringTarget,
     ) -> Result<Vec<RedactedSession>, ApiCallError> {
         self.ask_node(instance, LIST, ()).await
     }
@@ -172,7 +173,7 @@ impl InsightsRegion {
     /// Ends a user's session. `seen_on` is the node that listed it: after a failover, its id may be another session's.
     pub async fn end_session(
         &self,
-        instance: &MonitoredInstance,
+        instance: &InstanceMonitoringTarget,
         id: u64,
         seen_on: Option<&str>,
     ) -> Result<(), ApiCallError> {

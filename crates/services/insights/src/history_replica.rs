@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_cipher::Cipher;
-use quorate_rds::monitored_instances::MonitoredInstance;
+use quorate_rds::monitored_instances::InstanceMonitoringTarget;
 use quorate_region::NodeContactInfo;
 use quorate_region::transport::{RpcClient, RpcRouter};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::contributor_insights::{RETENTION_DAYS, resource_of, rules};
-use crate::region_history::{CALL_TIMEOUT, InsightsRegion, READ, TEXT, WRITE};
+use crate::region_history::{CALL_TIMEOUT, InsightsRegionDependencies, READ, TEXT, WRITE};
 use crate::store::{BYTES_MAX, HOUR_S, HistoryStore};
 
 const DIGESTS: &str = "insights.digests";
@@ -70,7 +70,7 @@ impl HistoryReplica {
     }
 
     /// Enforces retention and fills gaps from the other zones, until the future is dropped.
-    pub async fn run(self, region: InsightsRegion, own: NodeId, minute_s: u64) {
+    pub async fn run(self, region: InsightsRegionDependencies, own: NodeId, minute_s: u64) {
         loop {
             if let Err(error) = self.upkeep(&region, &own).await {
                 tracing::info!(%error, "the history of Performance Insights is tidied later");
@@ -79,12 +79,12 @@ impl HistoryReplica {
         }
     }
 
-    async fn upkeep(&self, region: &InsightsRegion, own: &NodeId) -> io::Result<()> {
+    async fn upkeep(&self, region: &InsightsRegionDependencies, own: &NodeId) -> io::Result<()> {
         let instances = region
             .catalog
             .current_view()
             .await
-            .and_then(MonitoredInstance::all)
+            .and_then(InstanceMonitoringTarget::all)
             .map_err(io::Error::other)?;
         let hour = UnixMillis::now().seconds() / HOUR_S;
         let mut first_hours = BTreeMap::from_iter(instances.into_iter().filter_map(|it| {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_wire::framework::ApiCallError;
 
-use crate::load::{LoadTimeSeries, PeriodSamples, SessionDimensions};
+use crate::session_counts::{LoadTimeSeries, PeriodSamples, SessionDimensions};
 
 pub(crate) struct LoadDimension {
     pub(crate) name: &'static str,
@@ -73,30 +73,30 @@ impl LoadDimension {
 
 /// A group of session dimension combinations (keys) that agree on some dimensions.
 #[derive(Default)]
-pub(crate) struct DimensionKeyGroup {
+pub(crate) struct GroupedDimensionKeys {
     pub(crate) values: BTreeMap<&'static str, String>,
     pub(crate) keys: BTreeSet<u64>,
 }
 
-impl DimensionKeyGroup {
+impl GroupedDimensionKeys {
     /// The session dimension combinations (keys) that match a filter.
     pub(crate) fn filtered(
         load: &LoadTimeSeries,
         filter: &[(&LoadDimension, String)],
-    ) -> DimensionKeyGroup {
+    ) -> GroupedDimensionKeys {
         let passes = |key| {
             filter
                 .iter()
                 .all(|(dimension, wanted)| (dimension.value)(load, key) == *wanted)
         };
-        DimensionKeyGroup {
+        GroupedDimensionKeys {
             keys: load
                 .keys
                 .iter()
                 .filter(|(_, key)| passes(key))
                 .map(|(id, _)| *id)
                 .collect(),
-            ..DimensionKeyGroup::default()
+            ..GroupedDimensionKeys::default()
         }
     }
 
@@ -106,7 +106,7 @@ impl DimensionKeyGroup {
         load: &LoadTimeSeries,
         by: &[&'static LoadDimension],
         limit: usize,
-    ) -> Vec<DimensionKeyGroup> {
+    ) -> Vec<GroupedDimensionKeys> {
         let mut totals = BTreeMap::<u64, u64>::new();
         for (id, count) in load
             .slots
@@ -130,7 +130,7 @@ impl DimensionKeyGroup {
         let mut parts = Vec::from_iter(
             parts
                 .into_iter()
-                .map(|(values, keys)| DimensionKeyGroup { values, keys }),
+                .map(|(values, keys)| GroupedDimensionKeys { values, keys }),
         );
         parts.sort_by_cached_key(|part| {
             std::cmp::Reverse(part.keys.iter().map(|id| totals[id]).sum::<u64>())
@@ -139,10 +139,10 @@ impl DimensionKeyGroup {
         parts
     }
 
-    pub(crate) fn within(&self, other: &DimensionKeyGroup) -> DimensionKeyGroup {
-        DimensionKeyGroup {
+    pub(crate) fn within(&self, other: &GroupedDimensionKeys) -> GroupedDimensionKeys {
+        GroupedDimensionKeys {
             keys: &self.keys & &other.keys,
-            ..DimensionKeyGroup::default()
+            ..GroupedDimensionKeys::default()
         }
     }
 

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_rds::monitored_instances::MonitoredInstance;
+use quorate_rds::monitored_instances::InstanceMonitoringTarget;
 use quorate_wire::framework::ApiCallError;
 use serde::Serialize;
 
 use crate::current_sessions::{BACKUP, CPU, IDLE, QUORUM, RedactedSession, STANDBY};
-use crate::load::{LoadTimeSeries, QueryTimeRange};
-use crate::load_grouping::{DimensionKeyGroup, LoadDimension};
-use crate::region_history::InsightsRegion;
+use crate::load_grouping::{GroupedDimensionKeys, LoadDimension};
+use crate::region_history::InsightsRegionDependencies;
+use crate::session_counts::{LoadTimeSeries, QueryTimeRange};
 
 const LISTED_MAX: usize = 25;
 /// The least time that a lock wait or an idle transaction must last to be reported.
@@ -45,9 +45,9 @@ pub struct LoadShare {
 
 fn shares(
     load: &LoadTimeSeries,
-    of: &DimensionKeyGroup,
+    of: &GroupedDimensionKeys,
     dimension: &str,
-) -> Vec<(DimensionKeyGroup, LoadShare)> {
+) -> Vec<(GroupedDimensionKeys, LoadShare)> {
     let by = LoadDimension::find(dimension).expect("callers name listed dimensions");
     of.top(load, &[by], LISTED_MAX)
         .into_iter()
@@ -64,12 +64,12 @@ fn shares(
 const WAIT: &str = "db.wait_event.name";
 const STATEMENT: &str = "db.sql.statement";
 
-impl InsightsRegion {
+impl InsightsRegionDependencies {
     /// Builds a DB instance's Performance Insights overview, with the load of the last `seconds`. If its node does not answer, that
     /// is reported among the findings.
     pub async fn overview(
         &self,
-        instance: &MonitoredInstance,
+        instance: &InstanceMonitoringTarget,
         seconds: u64,
     ) -> Result<LoadOverview, ApiCallError> {
         let now_s = UnixMillis::now().seconds();
@@ -93,7 +93,7 @@ impl InsightsRegion {
             .flatten(),
         );
         let [waits, statements] = [WAIT, STATEMENT].map(|by| {
-            shares(&load, &DimensionKeyGroup::filtered(&load, &[]), by)
+            shares(&load, &GroupedDimensionKeys::filtered(&load, &[]), by)
                 .into_iter()
                 .map(|(_, share)| share)
                 .collect()
@@ -171,7 +171,7 @@ fn idle_transaction(sessions: &[RedactedSession]) -> Option<String> {
 }
 
 fn main_load(load: &LoadTimeSeries) -> Option<String> {
-    let all = DimensionKeyGroup::filtered(load, &[]);
+    let all = GroupedDimensionKeys::filtered(load, &[]);
     let total = Some(all.average(load)).filter(|total| *total >= LOAD_MIN)?;
     let (part, wait) = shares(load, &all, WAIT).into_iter().next()?;
     let (_, statement) = shares(load, &part, STATEMENT).into_iter().next()?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_base::RegionName;
 use quorate_control::Catalog;
-use quorate_rds::monitored_instances::MonitoredInstance;
+use quorate_rds::monitored_instances::InstanceMonitoringTarget;
 use quorate_region::NodeContactInfo;
 use quorate_region::transport::RpcClient;
 use quorate_wire::framework::ApiCallError;
@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
-use crate::load::{LoadTimeSeries, QueryTimeRange};
+use crate::session_counts::{LoadTimeSeries, QueryTimeRange};
 
 pub(crate) const WRITE: &str = "insights.write";
 pub(crate) const READ: &str = "insights.read";
@@ -24,17 +24,18 @@ pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 /// The parts of one region that the service needs.
 #[derive(Clone)]
 #[allow(missing_docs, reason = "the fields have their types' names")]
-pub struct InsightsRegion {
+pub struct InsightsRegionDependencies {
     pub name: RegionName,
     pub catalog: Catalog,
     pub voters: Vec<NodeContactInfo>,
     pub caller: Arc<RpcClient>,
 }
 
-impl InsightsRegion {
+impl InsightsRegionDependencies {
     /// The DB instance with this identifier or resource id, if it has Performance Insights.
-    pub async fn instance(&self, id: &str) -> Result<MonitoredInstance, ApiCallError> {
-        let mut all = MonitoredInstance::all(self.catalog.current_view().await?)?.into_iter();
+    pub async fn instance(&self, id: &str) -> Result<InstanceMonitoringTarget, ApiCallError> {
+        let mut all =
+            InstanceMonitoringTarget::all(self.catalog.current_view().await?)?.into_iter();
         all.find(|it| it.insights_days.is_some() && (it.resource_id == id || it.name == id))
             .ok_or_else(|| {
                 ApiCallError::NotFound(format!(

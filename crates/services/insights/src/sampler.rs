@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::key_of;
-use quorate_engines::{SessionMonitor, SessionWaitEvent};
+use quorate_engines::{SessionAdminConnection, SessionWaitEvent};
 use quorate_metrics::{MetricSubject, SampleSummary};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::Instance;
-use quorate_rds::monitored_instances::MonitoredInstance;
+use quorate_rds::monitored_instances::InstanceMonitoringTarget;
 use quorate_rds_agent::NodeAgentContext;
 use tokio::task::JoinSet;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::current_sessions::{CPU, RedactedSession, connect};
-use crate::load::{LoadTimeSeries, SessionDimensions};
-use crate::region_history::InsightsRegion;
+use crate::region_history::InsightsRegionDependencies;
+use crate::session_counts::{LoadTimeSeries, SessionDimensions};
 use crate::store::HOUR_S;
 
 /// The seconds of session samples in one batch, which a node loses if it dies. It divides an hour, so that a batch belongs to one
@@ -27,17 +27,17 @@ const BATCH_S: u64 = 5;
 const KEYS_MAX: usize = 4_000;
 
 /// Samples until the future is dropped. Each engine has a task, so that one that hangs holds up no other.
-pub async fn sample_sessions(host: Arc<NodeAgentContext>, region: InsightsRegion) {
+pub async fn sample_sessions(host: Arc<NodeAgentContext>, region: InsightsRegionDependencies) {
     let view = host.catalog.view();
     let mut changes = view.watch(&[key_of::<Instance>(""), key_of::<Cluster>("")]);
-    let mut tasks: Vec<(MonitoredInstance, JoinSet<()>)> = Vec::new();
+    let mut tasks: Vec<(InstanceMonitoringTarget, JoinSet<()>)> = Vec::new();
     loop {
-        match MonitoredInstance::all(view) {
+        match InstanceMonitoringTarget::all(view) {
             Ok(mut due) => {
                 due.retain(|it| {
                     it.insights_days.is_some() && it.node.as_ref() == Some(&host.config.node)
                 });
-                let is_same = |a: &MonitoredInstance, b: &MonitoredInstance| {
+                let is_same = |a: &InstanceMonitoringTarget, b: &InstanceMonitoringTarget| {
                     a.resource_id == b.resource_id && a.name == b.name
                 };
                 tasks.retain(|(running, _)| due.iter().any(|it| is_same(it, running)));
@@ -57,7 +57,11 @@ pub async fn sample_sessions(host: Arc<NodeAgentContext>, region: InsightsRegion
     }
 }
 
-async fn sample(host: Arc<NodeAgentContext>, region: InsightsRegion, instance: MonitoredInstance) {
+async fn sample(
+    host: Arc<NodeAgentContext>,
+    region: InsightsRegionDependencies,
+    instance: InstanceMonitoringTarget,
+) {
     let mut monitor = None;
     let mut batch = LoadTimeSeries::default();
     let mut keys = BTreeSet::new();
@@ -92,8 +96,8 @@ async fn sample(host: Arc<NodeAgentContext>, region: InsightsRegion, instance: M
 
 async fn active(
     host: &NodeAgentContext,
-    instance: &MonitoredInstance,
-    kept: &mut Option<Box<dyn SessionMonitor>>,
+    instance: &InstanceMonitoringTarget,
+    kept: &mut Option<Box<dyn SessionAdminConnection>>,
 ) -> Result<Vec<RedactedSession>, String> {
     let monitor = match kept.take() {
         Some(monitor) => monitor,
@@ -138,7 +142,7 @@ fn keyed(session: RedactedSession, known: &mut BTreeSet<u64>) -> (SessionDimensi
 
 fn report(
     host: &NodeAgentContext,
-    instance: &MonitoredInstance,
+    instance: &InstanceMonitoringTarget,
     batch: &LoadTimeSeries,
     at_s: u64,
 ) {

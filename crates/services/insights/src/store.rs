@@ -9,7 +9,7 @@ use std::sync::RwLock;
 
 use quorate_cipher::Cipher;
 
-use crate::load::{LoadTimeSeries, QueryTimeRange};
+use crate::session_counts::{LoadTimeSeries, QueryTimeRange};
 
 pub(crate) const HOUR_S: u64 = 3_600;
 /// A later format gets another file extension, so that this release leaves its files alone.
@@ -229,7 +229,7 @@ impl HistoryStore {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::SessionDimensions;
+    use crate::session_counts::SessionDimensions;
 
     fn second(at_s: u64) -> LoadTimeSeries {
         let mut load = LoadTimeSeries::default();

@@ -7,11 +7,11 @@ mod ciphertext;
 mod controller;
 mod key;
 mod key_identifiers;
-mod key_permissions;
 mod policy_and_grants;
+mod required_permissions;
 mod unusable_keys;
 
 pub use api::KmsService;
 pub use controller::KeyController;
-pub use key_permissions::{CallingService, complete, key_arn};
+pub use required_permissions::{CallingService, complete, key_arn};
 pub use unusable_keys::{KeyUseError, UnusableKeyCause, UnusableKeyRecord, bind, require_usable};

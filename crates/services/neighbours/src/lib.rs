@@ -2,12 +2,12 @@
 //!
 //! All three travel as RPCs, so that a broken or slow link affects them all. This crate must not know what they mean.
 
-mod archive_objects;
-mod backup_shares;
+mod cross_region_tunnel;
 mod region_client;
-mod tunnel;
+mod remote_archive_fetch;
+mod shared_backup_folders;
 
-pub use archive_objects::offer_objects;
-pub use backup_shares::RegionBackupShares;
+pub use cross_region_tunnel::offer_tunnels;
 pub use region_client::{NeighbourError, NeighbourRegion, offer};
-pub use tunnel::offer_tunnels;
+pub use remote_archive_fetch::offer_objects;
+pub use shared_backup_folders::RegionBackupShares;

@@ -11,9 +11,9 @@ use quorate_control::{
     key_of,
 };
 
-use crate::endpoint_services::ServicesWithEndpoints;
-use crate::host_settings::RegionHostSettings;
+use crate::registered_settings::RegionNetworkSettings;
 use crate::security_groups::SecurityGroup;
+use crate::services_with_endpoints::ServicesWithEndpoints;
 
 /// The sources that one port admits.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl SourceRestriction {
 
 /// The restrictions of a region. A port that is not listed admits everybody.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RegionSourceRestrictions {
+pub struct SourceRestrictionsByPort {
     /// The restricted endpoints.
     pub endpoints: BTreeMap<EndpointAddress, SourceRestriction>,
     /// The engines' ports. An open one is listed with `None`.
@@ -53,12 +53,12 @@ pub struct RegionSourceRestrictions {
     unlisted: Option<SourceRestriction>,
 }
 
-impl RegionSourceRestrictions {
+impl SourceRestrictionsByPort {
     /// The catalog keys that the restrictions depend on.
     #[must_use]
     pub fn keys(services: ServicesWithEndpoints) -> Vec<String> {
         let own = vec![key_of::<SecurityGroup>("")];
-        [own, RegionHostSettings::keys(), services.keys()].concat()
+        [own, RegionNetworkSettings::keys(), services.keys()].concat()
     }
 
     /// Reads the restrictions. That costs next to nothing in a region without security groups.
@@ -68,10 +68,10 @@ impl RegionSourceRestrictions {
     pub fn read(
         view: &View,
         services: ServicesWithEndpoints,
-    ) -> Result<RegionSourceRestrictions, CatalogError> {
-        let hosts = RegionHostSettings::read(view)?;
+    ) -> Result<SourceRestrictionsByPort, CatalogError> {
+        let hosts = RegionNetworkSettings::read(view)?;
         if !hosts.closes_by_default() && view.table::<SecurityGroup>()?.is_empty() {
-            return Ok(RegionSourceRestrictions::default());
+            return Ok(SourceRestrictionsByPort::default());
         }
         // Read the groups after the resources, so that one that was defined before a resource named it is found.
         let endpoints = view.table::<Endpoint>()?;
@@ -123,12 +123,12 @@ pub(crate) fn binding_groups<'a>(
 fn decide_admission(
     exposures: &[ResourceNetworkExposure],
     groups: &DecodedTableCache<SecurityGroup>,
-    hosts: &RegionHostSettings,
-) -> RegionSourceRestrictions {
+    hosts: &RegionNetworkSettings,
+) -> SourceRestrictionsByPort {
     let own = Vec::from_iter(hosts.own_addresses().into_iter().map(IpNet::from));
-    let mut admission = RegionSourceRestrictions {
+    let mut admission = SourceRestrictionsByPort {
         unlisted: Some(SourceRestriction::new("unlisted", own.clone())),
-        ..RegionSourceRestrictions::default()
+        ..SourceRestrictionsByPort::default()
     };
     let closes_by_default = hosts.closes_by_default();
     // Many resources name the same groups, and a group may have a thousand sources.

@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{
-    AddressChanges, Catalog, CatalogError, Endpoint, EndpointAddress, EndpointProtocol,
-    ExposedEndpoint, NodeRecord, Record, ResourceNetworkExposure, ServiceWithEndpoints, Txn, View,
-    key_of, readdress_table,
+    Catalog, CatalogError, Endpoint, EndpointAddress, EndpointAddressRemapping,
+    EndpointOwningService, EndpointWithServingNodes, NodeRecord, Record, RelayedProtocol,
+    ResourceNetworkExposure, Txn, View, key_of, readdress_table,
 };
 
 use crate::{
-    AddressRange, ApiAddress, ProcessNetworkSettings, SecurityGroupChange, ServicesWithEndpoints,
+    AddressRange, ApiAddress, PublishedNetworkSettings, SecurityGroupChange, ServicesWithEndpoints,
 };
 
-pub(crate) const SERVICES: ServicesWithEndpoints = ServicesWithEndpoints(&[&TestService]);
+pub(crate) const SERVICES: ServicesWithEndpoints = ServicesWithEndpoints(&[&StubEndpointService]);
 
 pub(crate) fn node(zone: char) -> NodeId {
     format!("us-east-1{zone}-1").parse().unwrap()
@@ -55,9 +55,9 @@ impl Record for TestResource {
     const VERSION: u32 = 1;
 }
 
-struct TestService;
+struct StubEndpointService;
 
-impl ServiceWithEndpoints for TestService {
+impl EndpointOwningService for StubEndpointService {
     fn keys(&self) -> Vec<String> {
         vec![key_of::<TestResource>("")]
     }
@@ -70,7 +70,11 @@ impl ServiceWithEndpoints for TestService {
                 resource: it.id,
                 groups: it.record.groups,
                 fallback_groups: it.record.fallback_groups,
-                endpoints: vec![ExposedEndpoint::new(it.record.at, 5432, [node('a')])],
+                endpoints: vec![EndpointWithServingNodes::new(
+                    it.record.at,
+                    5432,
+                    [node('a')],
+                )],
                 servers: it.record.servers,
                 ..ResourceNetworkExposure::default()
             });
@@ -81,7 +85,7 @@ impl ServiceWithEndpoints for TestService {
         &self,
         view: &View,
         txn: Txn,
-        changes: &AddressChanges,
+        changes: &EndpointAddressRemapping,
     ) -> Result<Txn, CatalogError> {
         readdress_table(view, txn, changes, |it: &mut TestResource| vec![&mut it.at])
     }
@@ -131,16 +135,16 @@ impl TestRegion {
     }
 
     pub(crate) async fn settings(&self, zone: char, pool: &str, closes_by_default: bool) {
-        let settings = ProcessNetworkSettings {
+        let settings = PublishedNetworkSettings {
             pool: ranges(pool),
             closes_by_default,
-            ..ProcessNetworkSettings::default()
+            ..PublishedNetworkSettings::default()
         };
         self.put(node(zone).as_str(), &settings).await;
     }
 
     pub(crate) async fn endpoint(&self, id: &str, address: &str) {
-        let endpoint = Endpoint::without_targets(at(address), EndpointProtocol::Opaque);
+        let endpoint = Endpoint::without_targets(at(address), RelayedProtocol::Opaque);
         self.put(id, &endpoint).await;
     }
 

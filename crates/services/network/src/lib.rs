@@ -5,13 +5,13 @@
 
 mod address_holders;
 mod address_range;
-mod allocation;
 mod allowed_sources;
-mod controller;
-mod endpoint_moves;
-mod endpoint_services;
-mod host_settings;
+mod endpoint_address_allocation;
+mod endpoint_readdressing;
+mod floating_address_controller;
+mod registered_settings;
 mod security_groups;
+mod services_with_endpoints;
 mod status;
 
 #[cfg(test)]
@@ -19,18 +19,18 @@ mod fixture;
 
 pub use address_holders::{AddressReport, ApiAddress, FloatingAddress};
 pub use address_range::AddressRange;
-pub use allocation::AddressAllocator;
-pub use allowed_sources::{RegionSourceRestrictions, SourceRestriction};
-pub use controller::NetworkController;
-pub use endpoint_moves::{
-    EndpointMove, EndpointMoveError, EndpointMovePlanner, return_foreign_endpoints,
+pub use allowed_sources::{SourceRestriction, SourceRestrictionsByPort};
+pub use endpoint_address_allocation::AddressAllocator;
+pub use endpoint_readdressing::{
+    EndpointAddressChange, EndpointMoveError, EndpointMovePlanner, return_foreign_endpoints,
 };
-pub use endpoint_services::ServicesWithEndpoints;
-pub use host_settings::{
-    EndpointNaming, GatewayNetworkSettings, ProcessNetworkSettings, RegionHostSettings,
+pub use floating_address_controller::NetworkController;
+pub use registered_settings::{
+    EndpointHostKind, GatewayNetworkSettings, PublishedNetworkSettings, RegionNetworkSettings,
 };
 pub use security_groups::{SecurityGroup, SecurityGroupChange, SecurityGroupError};
+pub use services_with_endpoints::ServicesWithEndpoints;
 pub use status::{
     ADDRESSES_WARNING, AddressStatus, FIREWALL_WARNING, MIRROR_WARNING, NetworkStatus,
-    NetworkWarning, REFUSALS_KEY, SecurityGroupStatus, WARNING_PREFIX,
+    NetworkWarning, REFUSALS_KEY, SecurityGroupUsage, WARNING_PREFIX,
 };

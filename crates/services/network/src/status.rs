@@ -6,15 +6,17 @@ use std::net::IpAddr;
 use serde::Serialize;
 
 use quorate_base::NodeId;
-use quorate_control::{CatalogError, NodeSession, NodeSessions, ResourceNetworkExposure, View};
+use quorate_control::{
+    CatalogError, NodeSessionStatus, NodeSessions, ResourceNetworkExposure, View,
+};
 
 use crate::address_holders::{AddressReport, FloatingAddress};
 use crate::address_range::AddressRange;
 use crate::allowed_sources::binding_groups;
-use crate::controller::api_address;
-use crate::endpoint_services::ServicesWithEndpoints;
-use crate::host_settings::{EndpointNaming, RegionHostSettings};
+use crate::floating_address_controller::api_address;
+use crate::registered_settings::{EndpointHostKind, RegionNetworkSettings};
 use crate::security_groups::SecurityGroup;
+use crate::services_with_endpoints::ServicesWithEndpoints;
 
 /// The beginning of the subjects of nodes' warnings about the network.
 pub const WARNING_PREFIX: &str = "network ";
@@ -40,7 +42,7 @@ pub struct NetworkStatus {
     /// The number of floating addresses that nothing uses.
     pub spare: usize,
     /// The groups that are defined, or that a resource names.
-    pub security_groups: Vec<SecurityGroupStatus>,
+    pub security_groups: Vec<SecurityGroupUsage>,
     /// The resources that admit every source.
     pub open_to_all: Vec<String>,
     /// The nodes that the region does not reach. If one still runs, it admits the sources that it last knew.
@@ -66,7 +68,7 @@ pub struct AddressStatus {
 
 /// A security group, with the resources that name it.
 #[derive(Debug, Clone, Serialize)]
-pub struct SecurityGroupStatus {
+pub struct SecurityGroupUsage {
     /// The group's id.
     pub id: String,
     /// The group's sources; none if nobody has defined it.
@@ -119,7 +121,7 @@ impl NetworkStatus {
         sessions: &NodeSessions,
         services: ServicesWithEndpoints,
     ) -> Result<NetworkStatus, CatalogError> {
-        let hosts = RegionHostSettings::read(view)?;
+        let hosts = RegionNetworkSettings::read(view)?;
         let exposures = services.exposures(view)?;
         let mut status = NetworkStatus {
             api: api_address(view)?,
@@ -154,7 +156,7 @@ impl NetworkStatus {
         &mut self,
         view: &View,
         sessions: &NodeSessions,
-        hosts: &RegionHostSettings,
+        hosts: &RegionNetworkSettings,
         exposures: &[ResourceNetworkExposure],
     ) -> Result<(), CatalogError> {
         let mut users: BTreeMap<IpAddr, BTreeMap<String, BTreeSet<u16>>> = BTreeMap::new();
@@ -184,7 +186,7 @@ impl NetworkStatus {
             .iter()
             .filter(|it| !users.contains_key(it))
             .count();
-        let report = |session: &NodeSession| {
+        let report = |session: &NodeSessionStatus| {
             let bytes = session
                 .observed
                 .get(AddressReport::KEY)
@@ -213,7 +215,7 @@ impl NetworkStatus {
     fn read_groups(
         &mut self,
         view: &View,
-        hosts: &RegionHostSettings,
+        hosts: &RegionNetworkSettings,
         exposures: &[ResourceNetworkExposure],
     ) -> Result<(), CatalogError> {
         let groups = view.table::<SecurityGroup>()?;
@@ -235,7 +237,7 @@ impl NetworkStatus {
                     .insert(exposure.resource.clone());
             }
         }
-        let status = |(id, resources): (&String, _)| SecurityGroupStatus {
+        let status = |(id, resources): (&String, _)| SecurityGroupUsage {
             sources: groups.get(id).map(|it| it.record.sources.clone()),
             id: id.clone(),
             resources,
@@ -247,7 +249,7 @@ impl NetworkStatus {
     /// Warns of the endpoints that would not outlive their host, or that no host serves.
     fn advise_on_protection(
         &self,
-        hosts: &RegionHostSettings,
+        hosts: &RegionNetworkSettings,
         exposures: &[ResourceNetworkExposure],
     ) -> Vec<NetworkWarning> {
         let with = |is: &dyn Fn(Option<IpAddr>) -> bool| {
@@ -271,7 +273,7 @@ impl NetworkStatus {
         let has_names = has_gateways
             && hosts
                 .gateways()
-                .all(|it| it.naming != EndpointNaming::Address);
+                .all(|it| it.naming != EndpointHostKind::Address);
         if !floating.is_empty() && hosts.pool().is_empty() {
             let lacking = hosts.nodes.keys().filter(|node| !floating.contains(node));
             let remedy = "Give every host the same `floating_addresses`, and restart them one after another.";
@@ -332,7 +334,7 @@ impl NetworkStatus {
         advice.into_iter().flatten().collect()
     }
 
-    fn advise_on_releases(&self, hosts: &RegionHostSettings) -> Option<NetworkWarning> {
+    fn advise_on_releases(&self, hosts: &RegionNetworkSettings) -> Option<NetworkWarning> {
         let is_needed =
             hosts.closes_by_default() || self.security_groups.iter().any(|it| it.sources.is_some());
         let older = hosts
@@ -360,7 +362,7 @@ mod tests {
             ..AddressReport::default()
         };
         let report = serde_json::to_vec(&report).unwrap();
-        let session = NodeSession {
+        let session = NodeSessionStatus {
             node: node('a'),
             alive: true,
             ended_ms: None,

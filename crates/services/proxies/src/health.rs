@@ -8,14 +8,14 @@ use quorate_rds::proxies::ProxyTargetHealth;
 use tokio::sync::watch;
 
 use crate::accounts::FetchedProxyCredentials;
-use crate::session_services::ProxySessionServices;
+use crate::session_services::SharedProxyState;
 
 const WELL_EVERY: Duration = Duration::from_secs(60);
 const UNWELL_EVERY: Duration = Duration::from_secs(3);
 
 /// Probes the target's health, and again whenever the proxy, its database or its secrets change.
 pub(crate) async fn follow(
-    host: &ProxySessionServices,
+    host: &SharedProxyState,
     proxy: &dyn Proxy,
     health: &watch::Sender<Option<ProxyTargetHealth>>,
 ) {

@@ -5,9 +5,9 @@ use std::time::Duration;
 use quorate_metrics::MetricSubject;
 use quorate_proxy::{PoolStats, Proxy};
 
-use crate::session_services::ProxySessionServices;
+use crate::session_services::SharedProxyState;
 
-pub(crate) async fn record(host: &ProxySessionServices, proxy: &dyn Proxy) {
+pub(crate) async fn record(host: &SharedProxyState, proxy: &dyn Proxy) {
     let recorder = &host.site.recorder;
     let mut before = (0, Duration::ZERO);
     loop {

@@ -15,12 +15,12 @@ use tracing::Instrument;
 
 use crate::dependencies::ProxyDependencies;
 use crate::proxy_config::ProxyConfigSnapshot;
-use crate::session_services::ProxySessionServices;
+use crate::session_services::SharedProxyState;
 use crate::{health, metrics};
 
 /// A running DB proxy. Dropping it closes all its connections.
 pub(crate) struct RunningProxy {
-    pub(crate) host: Arc<ProxySessionServices>,
+    pub(crate) host: Arc<SharedProxyState>,
     pub(crate) protocol: WireProtocol,
     pub(crate) proxy: Arc<dyn Proxy>,
     pub(crate) health: watch::Receiver<Option<ProxyTargetHealth>>,
@@ -37,7 +37,7 @@ impl RunningProxy {
             ProxyEngineFamily::Mysql => WireProtocol::Mysql,
             ProxyEngineFamily::Postgresql => WireProtocol::Postgres,
         };
-        let host = Arc::new(ProxySessionServices::new(site, setup));
+        let host = Arc::new(SharedProxyState::new(site, setup));
         let stop = CancellationToken::new();
         let proxy = protocol.proxy(host.clone());
         let (report, health) = watch::channel(None);
@@ -102,7 +102,7 @@ impl RunningProxy {
     }
 }
 
-async fn maintain(host: &ProxySessionServices, proxy: &dyn Proxy) {
+async fn maintain(host: &SharedProxyState, proxy: &dyn Proxy) {
     let mut secrets = host.secrets.subscribe();
     loop {
         tokio::select! {

@@ -22,7 +22,7 @@ const REREAD_PAUSE: Duration = Duration::from_millis(500);
 /// The interval for rereading forwarded secrets and the role's permissions, whose changes are not watched.
 const REREAD_EVERY: Duration = Duration::from_secs(60);
 
-pub(crate) struct ProxySessionServices {
+pub(crate) struct SharedProxyState {
     pub(crate) site: Arc<ProxyDependencies>,
     pub(crate) setup: watch::Sender<ProxyConfigSnapshot>,
     pub(crate) secrets: watch::Sender<FetchedProxyCredentials>,
@@ -31,12 +31,12 @@ pub(crate) struct ProxySessionServices {
     wants_reread: Notify,
 }
 
-impl ProxySessionServices {
+impl SharedProxyState {
     pub(crate) fn new(
         site: Arc<ProxyDependencies>,
         setup: ProxyConfigSnapshot,
-    ) -> ProxySessionServices {
-        ProxySessionServices {
+    ) -> SharedProxyState {
+        SharedProxyState {
             site,
             setup: watch::Sender::new(setup),
             secrets: watch::Sender::default(),
@@ -78,7 +78,7 @@ impl ProxySessionServices {
 }
 
 #[async_trait]
-impl HostServices for ProxySessionServices {
+impl HostServices for SharedProxyState {
     fn account(&self, user: &str) -> Option<UserCredentials> {
         self.secrets
             .borrow()

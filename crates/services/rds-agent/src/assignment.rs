@@ -7,7 +7,7 @@ use quorate_control::{
 };
 use quorate_rds::clusters::model::{Cluster, ClusterParameterGroup};
 use quorate_rds::clusters::multi_az_endpoints::change_endpoints;
-use quorate_rds::clusters::transitions::{member_endpoint_id, protocol_of};
+use quorate_rds::clusters::record_changes::{member_endpoint_id, protocol_of};
 use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::desired_parameters::{DesiredParameters, may_hold_own_data};
@@ -16,7 +16,7 @@ use quorate_rds::model::{
     EventCategory, Instance, OptionGroup, ParameterGroup, RemoteFollowerRegistration, TopologyRole,
 };
 use quorate_rds::offerings::AUDIT_OPTION;
-use quorate_rds::proxies::PlannedInterruption;
+use quorate_rds::proxies::PlannedFailoverOrReboot;
 
 use crate::dependencies::NodeAgentContext;
 use crate::member_inputs::lineage;
@@ -97,7 +97,12 @@ impl MemberAssignment {
             key_of::<ParameterGroup>(&instance.settings.parameter_group),
             key_of::<RemoteFollowerRegistration>(""),
         ];
-        keys.extend(instance.order.is_some().then(PlannedInterruption::inputs));
+        keys.extend(
+            instance
+                .order
+                .is_some()
+                .then(PlannedFailoverOrReboot::inputs),
+        );
         keys.extend(instance.source.as_deref().map(key_of::<Instance>));
         keys
     }

@@ -6,7 +6,7 @@ use quorate_base::Revision;
 use quorate_control::{DIRECTORY_ID, certificate_names};
 use quorate_engines::{EngineError, MemberPaths, SqlServer, TlsPemBundle};
 use quorate_rds::cross_region::EngineCertificateInputs;
-use quorate_region::{IssuedCertificate, NodeDirectoryUpdates};
+use quorate_region::{IssuedCertificate, NodeDirectoryRecord};
 
 use crate::dependencies::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
@@ -15,7 +15,7 @@ const DOING: &str = "make a certificate";
 
 /// Keeps a member's certificates up to date while replicas come and go.
 #[derive(Default)]
-pub struct MemberCertificates {
+pub struct MemberCertificateRefresher {
     /// The inputs from which the server's TLS certificates were made at the last poll. The certificate files, and any server
     /// started since, reflect at least these.
     current: Option<EngineCertificateInputs>,
@@ -23,7 +23,7 @@ pub struct MemberCertificates {
     directory: Option<Revision>,
 }
 
-impl MemberCertificates {
+impl MemberCertificateRefresher {
     /// Refreshes the certificates. Call it at each poll, before a server may start. A failure is logged and tried again: it must
     /// not hold up a failover.
     pub async fn keep(
@@ -36,7 +36,7 @@ impl MemberCertificates {
         let directory = host
             .catalog
             .view()
-            .revision_of::<NodeDirectoryUpdates>(DIRECTORY_ID);
+            .revision_of::<NodeDirectoryRecord>(DIRECTORY_ID);
         let has_new_names = std::mem::replace(&mut self.directory, directory) != directory;
         let renewed = async {
             let trust = EngineCertificateInputs::of(host.catalog.view(), resource_id)?;

@@ -9,7 +9,7 @@ use futures_util::future::OptionFuture;
 
 use quorate_control::keep_recording;
 use quorate_engines::{
-    DataRepairRequest, EngineError, FlushedPositionFile, LastRelayLogTransaction, blocking,
+    EngineError, FlushedPositionFile, LastRelayLogTransaction, ScrubOrRebuildRequest, blocking,
 };
 use quorate_integrity::ExtentCheckDepth;
 
@@ -108,7 +108,7 @@ impl LocalMember {
                 .is_some_and(|it| !it.report.bad.is_empty());
             if (failures > known || lost.is_some()) && !is_known {
                 self.paths
-                    .ask_for(DataRepairRequest::Scrub, &self.host.account)?;
+                    .ask_for(ScrubOrRebuildRequest::Scrub, &self.host.account)?;
             }
             Ok::<_, ReconcileError>((failures, Some(began + began.elapsed() * 100)))
         };

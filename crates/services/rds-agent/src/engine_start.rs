@@ -34,7 +34,7 @@ const EARLY_WITHIN: Duration = Duration::from_secs(60);
 
 /// Tracks an engine's failed starts: the backoff between attempts, and the parameters that are withheld so that it can start.
 #[derive(Debug, Default)]
-pub(crate) struct EngineStartBackoff {
+pub(crate) struct FailedEngineStartTracker {
     /// The configuration that was tried. A changed one is tried without backoff.
     tried: String,
     since: Option<Instant>,
@@ -56,7 +56,7 @@ pub(crate) struct EngineStartOptions {
     pub(crate) fenced: bool,
 }
 
-impl EngineStartBackoff {
+impl FailedEngineStartTracker {
     /// Whether the backoff before the next attempt is still running.
     pub(crate) fn is_backing_off(&self, assignment: &MemberAssignment) -> bool {
         let is_due = self.rest_until.is_none_or(|until| Instant::now() >= until);

@@ -13,7 +13,7 @@ use quorate_engines::{
     ArchivedLogPosition, ChecksumComparison, EngineError, EngineOsAccount, EngineParameterInfo,
     MemberPaths, SqlServer, TableChecksumPass, UpgradeTool,
 };
-use quorate_integrity::{BadPage, ExtentCheckDepth, PageFormat, RecoverableLogEnd};
+use quorate_integrity::{ExtentCheckDepth, FirstBadPage, PageFormat, RecoverableLogEnd};
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::model::{ArchivedLogOffset, LogToReplay, MajorUpgrade, Snapshot};
 use quorate_rds::offerings::EngineProgram;
@@ -21,17 +21,17 @@ use quorate_rds::offerings::EngineProgram;
 use crate::assignment::MemberAssignment;
 use crate::dependencies::NodeAgentContext;
 use crate::engine_start::EngineStartOptions;
-use crate::log_end_comparison::LogEndPosition;
 use crate::member_state::{LocalMember, RunningEngine};
 use crate::mysql::MysqlEngine;
 use crate::postgres::PostgresEngine;
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
 use crate::snapshot_attempt::{SnapshotAttemptInputs, SnapshotCopyMethod};
+use crate::startup_log_comparison::LogEndPosition;
 
 /// The engine-specific operations on a DB instance's data that need no running server.
 #[async_trait]
-pub(crate) trait InstanceEngine: Sync {
+pub(crate) trait OfflineEngineOperations: Sync {
     /// Whether the member's folder holds a whole database.
     fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError>;
 
@@ -88,7 +88,7 @@ pub(crate) trait InstanceEngine: Sync {
         member: &LocalMember,
         assignment: &MemberAssignment,
         check: ExtentCheckDepth,
-    ) -> Result<Vec<BadPage>, ReconcileError>;
+    ) -> Result<Vec<FirstBadPage>, ReconcileError>;
 
     /// The major version of a data folder; none if the folder holds no whole database. Blocks.
     fn major_version_of(&self, data: &Path) -> Result<Option<String>, EngineError>;
@@ -116,9 +116,9 @@ pub(crate) trait InstanceEngine: Sync {
         assignment: &MemberAssignment,
         only: Option<&[PathBuf]>,
         bytes_per_s: u64,
-    ) -> Result<Vec<BadPage>, ReconcileError>;
+    ) -> Result<Vec<FirstBadPage>, ReconcileError>;
 
-    /// Has a running member write its changed pages, if [`InstanceEngine::lost_pages`] can then judge more of them.
+    /// Has a running member write its changed pages, if [`OfflineEngineOperations::lost_pages`] can then judge more of them.
     async fn prepare_scrub(
         &self,
         member: &LocalMember,
@@ -297,7 +297,7 @@ pub(crate) trait InstanceServer: SqlServer {
 pub(crate) type ServerHandle = Arc<dyn InstanceServer>;
 
 /// The implementation (PostgreSQL, or MySQL and MariaDB) for an engine version.
-pub(crate) fn engine_of(engine_version: &str) -> &'static dyn InstanceEngine {
+pub(crate) fn engine_of(engine_version: &str) -> &'static dyn OfflineEngineOperations {
     match EngineProgram::of_version(engine_version) {
         EngineProgram::Postgres => &PostgresEngine,
         EngineProgram::Mariadb | EngineProgram::Mysql => &MysqlEngine,
@@ -306,7 +306,7 @@ pub(crate) fn engine_of(engine_version: &str) -> &'static dyn InstanceEngine {
 
 impl MemberAssignment {
     /// The instance's engine.
-    pub(crate) fn engine(&self) -> &'static dyn InstanceEngine {
+    pub(crate) fn engine(&self) -> &'static dyn OfflineEngineOperations {
         engine_of(&self.instance().settings.engine_version)
     }
 }

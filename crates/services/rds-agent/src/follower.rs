@@ -6,7 +6,7 @@ use quorate_rds::decide::rolling_restart::{RollingRestartStep, decide_standby_re
 use quorate_rds::model::{
     EventCategory, Instance, QueuedInstanceOperation, ReportedMemberEngineState,
 };
-use quorate_rds::proxies::PlannedInterruption;
+use quorate_rds::proxies::PlannedFailoverOrReboot;
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
@@ -37,12 +37,12 @@ impl LocalMember {
         assignment: &MemberAssignment,
     ) -> Result<bool, ReconcileError> {
         let Some(restart) =
-            PlannedInterruption::reader(assignment.instance(), &self.host.config.node)
+            PlannedFailoverOrReboot::reader(assignment.instance(), &self.host.config.node)
                 .filter(|_| self.engine.is_some())
         else {
             return Ok(false);
         };
-        self.inputs.push(PlannedInterruption::inputs());
+        self.inputs.push(PlannedFailoverOrReboot::inputs());
         Ok(!restart.request(&self.host.catalog).await?)
     }
 
@@ -52,7 +52,7 @@ impl LocalMember {
         assignment: &MemberAssignment,
     ) -> Result<(), ReconcileError> {
         if let Some(restart) =
-            PlannedInterruption::reader(assignment.instance(), &self.host.config.node)
+            PlannedFailoverOrReboot::reader(assignment.instance(), &self.host.config.node)
         {
             restart.finish(&self.host.catalog).await?;
         }

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep_until, timeout};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn};
 use quorate_engines::{SqlServer, WalPosition};
-use quorate_rds::clusters::model::{Cluster, MemberDesiredState};
-use quorate_rds::decide::hang_detection::{HangProbeResult, PROBE_EVERY, is_hung, is_stalled};
+use quorate_rds::clusters::model::{Cluster, ClusterMemberRunIntent};
+use quorate_rds::decide::hang_detection::{EngineHangSymptoms, PROBE_EVERY, is_hung, is_stalled};
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
     CopyLifecycleState, DesiredInstanceState, EventCategory, Instance, MemberReport,
@@ -131,18 +131,18 @@ async fn probe(
     server: &dyn SqlServer,
     answers_ping: bool,
     is_replay_stuck: bool,
-) -> Result<Option<(String, HangProbeResult)>, ReconcileError> {
+) -> Result<Option<(String, EngineHangSymptoms)>, ReconcileError> {
     if answers_ping && !is_replay_stuck && !server.process().is_stopped() {
         return Ok(None);
     }
-    let facts = HangProbeResult {
+    let facts = EngineHangSymptoms {
         answers_ping,
         is_replay_stuck,
         answers_login: timeout(PROBE_EVERY / 2, server.answers_login())
             .await
             .is_ok(),
         vitals: server.process().vitals().await?,
-        ..HangProbeResult::default()
+        ..EngineHangSymptoms::default()
     };
     Ok(with_role(host, resource_id, facts)?)
 }
@@ -150,8 +150,8 @@ async fn probe(
 fn with_role(
     host: &NodeAgentContext,
     resource_id: &str,
-    mut facts: HangProbeResult,
-) -> Result<Option<(String, HangProbeResult)>, CatalogError> {
+    mut facts: EngineHangSymptoms,
+) -> Result<Option<(String, EngineHangSymptoms)>, CatalogError> {
     let (view, node) = (host.catalog.view(), &host.config.node);
     if let Some(stored) = view.find(|it: &Instance| it.resource_id == resource_id)? {
         let (instance, topology) = (&stored.record, &stored.record.topology);
@@ -174,7 +174,7 @@ fn with_role(
             facts.is_on_volume = true;
             facts.writes = cluster.writer.as_ref() == Some(name);
             facts.is_to_end = member.order.is_some()
-                || member.desired != MemberDesiredState::Running
+                || member.desired != ClusterMemberRunIntent::Running
                 || cluster.desired != DesiredInstanceState::Running;
             return Ok(Some((name.clone(), facts)));
         }

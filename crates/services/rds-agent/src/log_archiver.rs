@@ -21,7 +21,7 @@ use quorate_backup::{
 };
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, next_tick, retry};
-use quorate_engines::{EngineError, NewLogFileRanges, TransactionLogFileRange};
+use quorate_engines::{EngineError, TransactionLogByteRange, UnarchivedLogRanges};
 use quorate_rds::decide::backup::automated_of;
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
@@ -262,7 +262,7 @@ impl LogArchiverLoop {
             // Start the chain of archived log with an empty file, to test the archive. If even that cannot be stored, the engine
             // retains no WAL or binlog for archiving.
             run.source.server.release_archived(&run.at).await?;
-            let nothing = NewLogFileRanges {
+            let nothing = UnarchivedLogRanges {
                 parts: Vec::new(),
                 end: run.at.clone(),
                 left_at: None,
@@ -366,7 +366,7 @@ impl LogArchiverLoop {
     /// Uploads a range of the WAL or binlog to the archive as one file, and records that file in the catalog.
     async fn store(
         &mut self,
-        what: NewLogFileRanges<ArchivedLogPosition>,
+        what: UnarchivedLogRanges<ArchivedLogPosition>,
         marked_at: Option<UnixMillis>,
         until: UnixMillis,
     ) -> Result<(), ArchiverError> {
@@ -386,7 +386,7 @@ impl LogArchiverLoop {
         };
         let scratch = self.scratch.clone();
         let paths: Vec<PathBuf> = what.parts.iter().map(|part| part.path.clone()).collect();
-        let slice = |part: &TransactionLogFileRange| LogPieceSourceRange {
+        let slice = |part: &TransactionLogByteRange| LogPieceSourceRange {
             file: part.name.clone(),
             at: part.at,
             bytes: part.bytes,

@@ -18,13 +18,13 @@ use crate::trial_restore::run_trials;
 impl NodeAgentContext {
     /// Registers the RPC handlers for this node's members.
     pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
-        crate::cancel_requests::route(self, router);
+        crate::postgres_cancel_forwarding::route(self, router);
         crate::cutover::route(self, router);
         crate::mysql::route(self, router);
         crate::engine_log_files::route(self, router);
         crate::peer_reports::route(self, router);
-        crate::log_end_comparison::route(self, router);
-        crate::copy_inspection::route(self, router);
+        crate::startup_log_comparison::route(self, router);
+        crate::operator_copy_commands::route(self, router);
         crate::retired_copy_snapshot::route(self, router);
         crate::scrub::route(self, router);
         crate::postgres::route_page_versions(self, router);

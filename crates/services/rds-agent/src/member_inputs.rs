@@ -1,9 +1,9 @@
 //! Collects the inputs for deciding a member's next step: the catalog's desired state, the data on disk, and the running engine.
 
 use quorate_base::Epoch;
-use quorate_engines::{DataRepairRequest, EngineError, MemberMarker, MemberRole};
+use quorate_engines::{EngineError, MemberMarker, MemberRole, ScrubOrRebuildRequest};
 use quorate_rds::decide::member::{
-    FollowedPrimaryId, MemberStepInputs, ObservedDataState, ObservedEngineState,
+    FollowedPrimaryId, MemberStepInputs, ObservedEngineState, OnDiskDataState,
 };
 use quorate_rds::model::{CopyLifecycleState, Instance, TopologyRole};
 
@@ -35,8 +35,9 @@ impl LocalMember {
         let is_replica = role == TopologyRole::Primary && instance.source.is_some();
         let upstream = assignment.upstream(role).filter(|_| !leads);
         // A read replica has no place in sync to give up, so only its own node knows that it is to be rebuilt.
-        let is_rebuilt =
-            is_replica && upstream.is_some() && self.paths.is_asked_for(DataRepairRequest::Rebuild);
+        let is_rebuilt = is_replica
+            && upstream.is_some()
+            && self.paths.is_asked_for(ScrubOrRebuildRequest::Rebuild);
         Ok(Some(MemberStepInputs {
             desired: instance.desired,
             leads,
@@ -50,7 +51,7 @@ impl LocalMember {
             resumes: topology.resumes,
             upstream,
             copy: if is_rebuilt {
-                ObservedDataState::Outdated
+                OnDiskDataState::Outdated
             } else {
                 self.copy(instance)?
             },
@@ -70,25 +71,25 @@ impl LocalMember {
     }
 
     /// The state of this member's data on disk.
-    pub(crate) fn copy(&self, instance: &Instance) -> Result<ObservedDataState, EngineError> {
+    pub(crate) fn copy(&self, instance: &Instance) -> Result<OnDiskDataState, EngineError> {
         if !engine_of(&instance.settings.engine_version).holds_data(self)? {
-            return Ok(ObservedDataState::None);
+            return Ok(OnDiskDataState::None);
         }
         let Some(marker) = self.marker()? else {
-            return Ok(ObservedDataState::None);
+            return Ok(OnDiskDataState::None);
         };
         let members = &instance.topology.members;
         let member = members.get(&self.host.config.node);
         if member.is_none_or(|member| marker.incarnation != member.incarnation.to_string()) {
-            return Ok(ObservedDataState::Outdated);
+            return Ok(OnDiskDataState::Outdated);
         }
         let lineage = FollowedPrimaryId {
             resource_id: marker.resource,
             epoch: marker.epoch,
         };
         Ok(match marker.role {
-            MemberRole::Primary => ObservedDataState::Led(lineage),
-            MemberRole::Standby | MemberRole::Replica => ObservedDataState::Followed(lineage),
+            MemberRole::Primary => OnDiskDataState::Led(lineage),
+            MemberRole::Standby | MemberRole::Replica => OnDiskDataState::Followed(lineage),
         })
     }
 

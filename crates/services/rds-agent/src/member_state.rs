@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_control::{HeavyWorkTicket, key_of};
-use quorate_engines::{DataRepairRequest, EngineError, EngineExitKind, MemberMarker, MemberPaths};
+use quorate_engines::{
+    EngineError, EngineExitKind, MemberMarker, MemberPaths, ScrubOrRebuildRequest,
+};
 use quorate_folders::EncryptedFolder;
 use quorate_mysql::{DivergenceRisk, FollowerSourceSettings};
-use quorate_postgres::{SlotRecorder, StandbyWalRetention};
+use quorate_postgres::{SlotRecorder, StandbySlotWalRetention};
 use quorate_rds::decide::apply_backlog::ApplyBacklogTracker;
+use quorate_rds::decide::follower_recopy::ReplicationStreamMonitor;
 use quorate_rds::decide::member::MemberStep;
-use quorate_rds::decide::replication_stream::ReplicationStreamMonitor;
 use quorate_rds::model::{
     Instance, MemberReport, ReportedMemberEngineState, StorageUsageReport, TakeoverReadiness,
 };
@@ -18,16 +20,16 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
-use crate::certificates::MemberCertificates;
+use crate::certificates::MemberCertificateRefresher;
 use crate::dependencies::NodeAgentContext;
-use crate::engine_start::EngineStartBackoff;
+use crate::engine_start::FailedEngineStartTracker;
 use crate::engine_traits::ServerHandle;
 use crate::lease_fencing::forward_lease;
 use crate::log_archiver::LogArchiverTask;
 use crate::major_upgrade_task::MajorUpgradeTask;
 use crate::mysql::BinlogMirrorTasks;
 use crate::planner_statistics::AnalyzeTask;
-use crate::postgres::{RecopyBackoff, ReplacementBaseBackup};
+use crate::postgres::{FollowerRecopyTask, RecopyBackoff};
 use crate::reference_checksums::ReferenceChecksumTask;
 use crate::snapshot::SnapshotTask;
 use crate::step_failures::RepeatedStepFailure;
@@ -58,7 +60,7 @@ pub(crate) struct RunningEngine {
     pub(crate) summing: Option<ReferenceChecksumTask>,
     /// Saves a PostgreSQL primary's logical replication slots for a failover. The next field retains their WAL on a standby.
     pub(crate) slot_recorder: SlotRecorder,
-    pub(crate) slot_retention: StandbyWalRetention,
+    pub(crate) slot_retention: StandbySlotWalRetention,
     /// Whether the engine may run only while the node holds its lease.
     fenced: watch::Sender<bool>,
     forwarder: AbortHandle,
@@ -98,7 +100,7 @@ impl RunningEngine {
             archiving: None,
             summing: None,
             slot_recorder: SlotRecorder::default(),
-            slot_retention: StandbyWalRetention::default(),
+            slot_retention: StandbySlotWalRetention::default(),
             fenced: sender,
             forwarder: forwarder.abort_handle(),
         }
@@ -123,7 +125,7 @@ pub(crate) struct LocalMember {
     pub(crate) resource_id: String,
     pub(crate) paths: MemberPaths,
     pub(crate) encrypted_folder: EncryptedFolder,
-    pub(crate) certificates: MemberCertificates,
+    pub(crate) certificates: MemberCertificateRefresher,
     pub(crate) engine: Option<RunningEngine>,
     /// When the node's lease ends.
     pub(crate) lease: watch::Receiver<Option<Instant>>,
@@ -143,7 +145,7 @@ pub(crate) struct LocalMember {
     pub(crate) backlog: ApplyBacklogTracker,
     pub(crate) mirroring: BinlogMirrorTasks,
     /// A fresh copy of the upstream's data, being made to replace this member's.
-    pub(crate) fresh: Option<ReplacementBaseBackup>,
+    pub(crate) fresh: Option<FollowerRecopyTask>,
     /// The relay to a replica's source in another region.
     pub(crate) relay: Option<quorate_rds::cross_region::CrossRegionRelay>,
     /// A snapshot that is being taken.
@@ -156,7 +158,7 @@ pub(crate) struct LocalMember {
     pub(crate) tries: RecopyBackoff,
     /// Whether the event about this member's lost data has been emitted.
     pub(crate) is_loss_reported: bool,
-    pub(crate) starts: EngineStartBackoff,
+    pub(crate) starts: FailedEngineStartTracker,
     pub(crate) setback: Option<RepeatedStepFailure>,
     pub(crate) last_step: Option<MemberStep>,
     /// The member's permit from the node's queue that limits concurrent heavy work, held while a heavy reconcile step is due.
@@ -201,7 +203,7 @@ impl LocalMember {
                 &host.config.node,
                 paths.root(),
             ),
-            certificates: MemberCertificates::default(),
+            certificates: MemberCertificateRefresher::default(),
             host,
             resource_id: resource_id.to_owned(),
             paths,
@@ -224,7 +226,7 @@ impl LocalMember {
             grown: Arc::default(),
             tries: RecopyBackoff::default(),
             is_loss_reported: false,
-            starts: EngineStartBackoff::default(),
+            starts: FailedEngineStartTracker::default(),
             setback: None,
             last_step: None,
             turn: None,
@@ -257,8 +259,8 @@ impl LocalMember {
         let follows = self.engine.as_ref().is_some_and(|engine| !engine.leads);
         // InnoDB ends itself when it reads a bad page.
         let request = match self.starts.keeps_crashing(&exit) && follows {
-            true => DataRepairRequest::Rebuild,
-            false => DataRepairRequest::Scrub,
+            true => ScrubOrRebuildRequest::Rebuild,
+            false => ScrubOrRebuildRequest::Scrub,
         };
         if matches!(exit, EngineExitKind::Crashed { .. })
             && let Err(error) = self.paths.ask_for(request, &self.host.account)

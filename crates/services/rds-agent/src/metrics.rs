@@ -17,7 +17,7 @@ use quorate_rds::model::{Instance, TopologyRole, cluster_named};
 use quorate_rds::offerings::{InstanceClass, find_class};
 
 use crate::dependencies::NodeAgentContext;
-use crate::disk_reserve::disk_of;
+use crate::disk_reserve_enforcement::disk_of;
 use crate::temp_file_quota::local_storage;
 
 /// The CloudWatch dimensions under which a DB instance's metrics are reported. `cluster` has the identifier of its DB cluster, if

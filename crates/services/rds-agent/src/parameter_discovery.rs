@@ -8,7 +8,7 @@ use quorate_engines::smoke_test::SmokeTestEnvironment;
 use quorate_engines::{EngineParameterInfo, EngineParameterType, ParameterApplyTime};
 use quorate_mysql::REPLICATION_USER;
 use quorate_rds::model::{
-    InstalledEngineVersion, ParameterApplyContext, ParameterDiscoveryRequest, ParameterSpec,
+    InstalledEngineVersion, ParameterApplyTiming, ParameterDiscoveryRequest, ParameterSpec,
     SupportedEngineParameters,
 };
 use quorate_region::EngineCertificateIssuer;
@@ -110,9 +110,9 @@ fn spec(setting: EngineParameterInfo) -> ParameterSpec {
     ParameterSpec {
         name: setting.name,
         context: match setting.context {
-            ParameterApplyTime::Fixed => ParameterApplyContext::Internal,
-            ParameterApplyTime::Start => ParameterApplyContext::Start,
-            ParameterApplyTime::Reload => ParameterApplyContext::Reload,
+            ParameterApplyTime::Fixed => ParameterApplyTiming::Internal,
+            ParameterApplyTime::Start => ParameterApplyTiming::Start,
+            ParameterApplyTime::Reload => ParameterApplyTiming::Reload,
         },
         data_type: String::from(match setting.kind {
             EngineParameterType::Bool => "bool",

@@ -8,7 +8,7 @@ use quorate_rds::model::{
     CopyLifecycleState, EngineParameterStatus, EventCategory, Instance, InstanceStatus,
     MemberReport, QueuedInstanceOperation, ReportedMemberEngineState, TakeoverReadiness,
 };
-use quorate_rds::proxies::PlannedInterruption;
+use quorate_rds::proxies::PlannedFailoverOrReboot;
 
 use crate::assignment::MemberAssignment;
 use crate::engine_traits::ServerHandle;
@@ -34,7 +34,7 @@ impl LocalMember {
             return Ok(MemberReconcileOutcome::Done);
         }
         if instance.order == Some(QueuedInstanceOperation::Reboot) {
-            if !PlannedInterruption::reboot(instance)
+            if !PlannedFailoverOrReboot::reboot(instance)
                 .request(&self.host.catalog)
                 .await?
             {

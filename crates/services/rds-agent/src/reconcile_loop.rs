@@ -9,7 +9,7 @@ use quorate_control::{
 };
 use quorate_engines::{EngineError, StopMode};
 use quorate_folders::EncryptionError;
-use quorate_rds::decide::member::{MemberStep, MemberStepInputs, ObservedDataState, decide_member};
+use quorate_rds::decide::member::{MemberStep, MemberStepInputs, OnDiskDataState, decide_member};
 use quorate_rds::decide::status_transitions::may_forget_copies;
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
@@ -129,7 +129,7 @@ impl ReconcilableMember for LocalMember {
         self.last_step = Some(step.clone());
         let progress = self.perform(&assignment, &facts, step).await?;
         // An engine that crashes at each promotion starts well in between.
-        if !facts.leads || !matches!(facts.copy, ObservedDataState::Followed(_)) {
+        if !facts.leads || !matches!(facts.copy, OnDiskDataState::Followed(_)) {
             self.setback = None;
         }
         if stops_reader {

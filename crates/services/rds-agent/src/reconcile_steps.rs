@@ -5,11 +5,9 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_control::MemberReconcileOutcome;
 use quorate_disposal::DisposalReason;
-use quorate_engines::{DataRepairRequest, EngineError, MemberRole, StopMode};
+use quorate_engines::{EngineError, MemberRole, ScrubOrRebuildRequest, StopMode};
 use quorate_postgres::UpstreamSettings;
-use quorate_rds::decide::member::{
-    MemberStep, MemberStepInputs, ObservedDataState, UpstreamPrimary,
-};
+use quorate_rds::decide::member::{MemberStep, MemberStepInputs, OnDiskDataState, UpstreamPrimary};
 use quorate_rds::decide::status_transitions::may_forget_copies;
 use quorate_rds::model::{
     CopyLifecycleState, DesiredInstanceState, EventCategory, Instance, MemberReport,
@@ -39,13 +37,13 @@ impl LocalMember {
         }
         let is_kept = matches!(
             facts.copy,
-            ObservedDataState::Led(_) | ObservedDataState::Followed(_)
+            OnDiskDataState::Led(_) | OnDiskDataState::Followed(_)
         );
         let follows = facts.upstream.is_some() && facts.desired == DesiredInstanceState::Running;
         if follows
             && is_kept
             && !facts.behind
-            && self.paths.is_asked_for(DataRepairRequest::Rebuild)
+            && self.paths.is_asked_for(ScrubOrRebuildRequest::Rebuild)
         {
             return self
                 .begin_rebuild(assignment)

@@ -1,13 +1,13 @@
-//! Finds out whether a copy would recover short, before an engine starts on it (`decide::recovery_shortfall`).
+//! Finds out whether a copy would recover short, before an engine starts on it (`decide::lost_commit_detection`).
 //!
 //! It is too late afterwards: recovery ends at the first bad record, and the engine then writes new log over the rest.
 
-use quorate_engines::DataRepairRequest;
-use quorate_integrity::{BadPage, ExtentCheckDepth};
-use quorate_rds::decide::member::{MemberStep, MemberStepInputs};
-use quorate_rds::decide::recovery_shortfall::{
-    RecoveryEvidence, RecoveryShortfall, decide_shortfall, is_mended_from_archive,
+use quorate_engines::ScrubOrRebuildRequest;
+use quorate_integrity::{ExtentCheckDepth, FirstBadPage};
+use quorate_rds::decide::lost_commit_detection::{
+    IncompleteLogEvidence, LogCompletenessEvidence, decide_shortfall, is_mended_from_archive,
 };
+use quorate_rds::decide::member::{MemberStep, MemberStepInputs};
 use quorate_rds::model::{EventCategory, LostCommitsEvidence};
 
 use crate::assignment::MemberAssignment;
@@ -50,7 +50,7 @@ impl LocalMember {
         &self,
         assignment: &MemberAssignment,
         check: ExtentCheckDepth,
-    ) -> Option<BadPage> {
+    ) -> Option<FirstBadPage> {
         let lost = assignment
             .engine()
             .lost_files(self, assignment, check)
@@ -65,7 +65,7 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         step: &MemberStep,
-    ) -> Result<Option<RecoveryShortfall>, ReconcileError> {
+    ) -> Result<Option<IncompleteLogEvidence>, ReconcileError> {
         let found = self.recovery_facts(assignment, facts, step).await;
         let Some(shortfall) = decide_shortfall(found) else {
             return Ok(None);
@@ -91,14 +91,14 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         step: &MemberStep,
-    ) -> RecoveryEvidence {
+    ) -> LogCompletenessEvidence {
         // A log that cannot be read proves nothing. The engine's own start then fails on it, or understands it.
         let unknown = |error: ReconcileError| {
             tracing::warn!(instance = %assignment.id(), %error, "a log cannot be compared before its engine's start");
         };
         let topology = &assignment.instance().topology;
         let scan = assignment.engine().scan_log(self, assignment).await;
-        let mut found = RecoveryEvidence {
+        let mut found = LogCompletenessEvidence {
             scan: scan.map_err(unknown).ok().flatten(),
             flushed: self.paths.flushed_position(),
             lacks_received: assignment
@@ -110,7 +110,7 @@ impl LocalMember {
             has_other_copy: !facts.leads
                 || topology.in_sync
                 || topology.intact_predecessor().is_some(),
-            ..RecoveryEvidence::default()
+            ..LogCompletenessEvidence::default()
         };
         // An engine that this agent has just stopped cleanly has lost nothing, and clients wait.
         if *step == MemberStep::StartLeader && topology.is_serving() && self.restarts_as.is_some() {
@@ -126,7 +126,7 @@ impl LocalMember {
     async fn mend_log(
         &self,
         assignment: &MemberAssignment,
-        found: RecoveryEvidence,
+        found: LogCompletenessEvidence,
     ) -> Result<bool, ReconcileError> {
         let (Some(scan), Some(marker), Some(backup)) = (found.scan, self.marker()?, self.backup()?)
         else {
@@ -169,7 +169,7 @@ impl LocalMember {
                 .await?;
             return Ok(self
                 .paths
-                .ask_for(DataRepairRequest::Rebuild, &self.host.account)?);
+                .ask_for(ScrubOrRebuildRequest::Rebuild, &self.host.account)?);
         }
         let event = Some((message.as_str(), EventCategory::Failure));
         assignment

@@ -8,10 +8,10 @@ use tokio::task::JoinHandle;
 use quorate_archive::{Archive, ArchiveError};
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{CatalogError, Txn, retry};
-use quorate_engines::{ChecksumCursor, EngineError, TableChecksumPass};
+use quorate_engines::{EngineError, TableChecksumCursor, TableChecksumPass};
 use quorate_rds::model::{
-    InstanceContinuousBackup, ReferenceChecksumOutcome, ReferenceChecksumRequest,
-    ReferenceChecksums, resource_id,
+    InstanceContinuousBackup, ReferenceChecksumOutcome, ReferenceChecksums,
+    TrialRestoreChecksumRequest, resource_id,
 };
 
 use crate::assignment::MemberAssignment;
@@ -96,8 +96,8 @@ async fn take(
     server: &ServerHandle,
     archive: &Archive,
     (id, epoch): (&str, Epoch),
-    order: &ReferenceChecksumRequest,
-    from: Option<ChecksumCursor>,
+    order: &TrialRestoreChecksumRequest,
+    from: Option<TableChecksumCursor>,
 ) -> Result<ReferenceChecksums, ReferenceChecksumError> {
     let began = UnixMillis::now();
     let deadline = Instant::now() + Duration::from_millis(order.within_ms);
@@ -128,7 +128,7 @@ pub(crate) async fn fetch(
 async fn note(
     host: &Arc<NodeAgentContext>,
     id: &str,
-    order: &ReferenceChecksumRequest,
+    order: &TrialRestoreChecksumRequest,
     outcome: ReferenceChecksumOutcome,
 ) -> Result<(), CatalogError> {
     retry(|| async {
@@ -138,7 +138,7 @@ async fn note(
             return Ok(());
         };
         let mut record = stored.record.clone();
-        record.checksums = Some(ReferenceChecksumRequest {
+        record.checksums = Some(TrialRestoreChecksumRequest {
             outcome: Some(outcome.clone()),
             ..order.clone()
         });

@@ -8,7 +8,7 @@ use quorate_disposal::RetiredCopy;
 use quorate_engines::EngineError;
 use quorate_rds::model::{InstanceSettings, Snapshot, SnapshotStatus, resource_id};
 use quorate_rds::offerings::{EngineProgram, major_of};
-use quorate_rds::snapshot_packs::SnapshotPacker;
+use quorate_rds::snapshot_pack_transfer::SnapshotPacker;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
 use crate::assignment::MemberAssignment;

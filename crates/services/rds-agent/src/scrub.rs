@@ -13,16 +13,18 @@ use tokio::time::{Instant, sleep};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{HeavyWorkKind, next_tick};
 use quorate_engines::{
-    DataRepairRequest, EngineError, MemberRole, blocking, durable_files, millis,
+    EngineError, MemberRole, ScrubOrRebuildRequest, blocking, durable_files, millis,
 };
-use quorate_integrity::{BadPage, ExtentCheckDepth, PageDamageKind, PageScrubPass, ScrubReport};
+use quorate_integrity::{
+    ExtentCheckDepth, FirstBadPage, PageDamageKind, PageScrubPass, ScrubReport,
+};
 use quorate_rds::model::{EventCategory, TopologyRole, reported_name};
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
 use crate::assignment::MemberAssignment;
-use crate::copy_inspection::{COPY_METHOD, CopyInspectionCommand, InstanceCopyInspection};
 use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
+use crate::operator_copy_commands::{COPY_METHOD, CopyMaintenanceOrder, InstanceCopyStatus};
 use crate::reconcile_loop::ReconcileError;
 
 const VERIFY_METHOD: &str = "rds.verify-copy";
@@ -94,7 +96,7 @@ pub(crate) async fn is_intact(
         // Its own scrub records and reports that.
         member
             .paths
-            .ask_for(DataRepairRequest::Scrub, &host.account)?;
+            .ask_for(ScrubOrRebuildRequest::Scrub, &host.account)?;
     }
     Ok(is_intact)
 }
@@ -163,12 +165,12 @@ impl LocalMember {
 
     /// Drops the operator's order to rebuild an intact copy that has become the primary since.
     fn keep_if_promoted(&self) -> Result<(), ReconcileError> {
-        if self.paths.is_asked_for(DataRepairRequest::Rebuild)
+        if self.paths.is_asked_for(ScrubOrRebuildRequest::Rebuild)
             && self
                 .marker()?
                 .is_some_and(|it| it.role == MemberRole::Primary)
         {
-            self.paths.withdraw(DataRepairRequest::Rebuild)?;
+            self.paths.withdraw(ScrubOrRebuildRequest::Rebuild)?;
         }
         Ok(())
     }
@@ -184,7 +186,7 @@ impl LocalMember {
             && last
                 .as_ref()
                 .is_none_or(|last| began_at.millis_since(last.began_at) >= millis(every));
-        let report = if self.paths.is_asked_for(DataRepairRequest::Scrub) {
+        let report = if self.paths.is_asked_for(ScrubOrRebuildRequest::Scrub) {
             self.scrub(None, URGENT_BYTES_PER_S).await?
         } else if is_due {
             let turn = self.host.turns.join(HeavyWorkKind::Trial);
@@ -206,7 +208,7 @@ impl LocalMember {
                 .await?;
         }
         self.record_scrub(last.insert(LastCopyScrub { began_at, report }))?;
-        Ok(self.paths.withdraw(DataRepairRequest::Scrub)?)
+        Ok(self.paths.withdraw(ScrubOrRebuildRequest::Scrub)?)
     }
 
     /// Asks for a rebuild if the files are still damaged, and the other copy is intact. Returns a warning while they are damaged.
@@ -217,19 +219,19 @@ impl LocalMember {
         let files = Vec::from_iter(last.report.bad.iter().map(|bad| bad.file.clone()));
         last.report.bad = self.scrub(Some(files), URGENT_BYTES_PER_S).await?.bad;
         let Some(bad) = last.report.bad.first() else {
-            self.paths.withdraw(DataRepairRequest::Rebuild)?;
+            self.paths.withdraw(ScrubOrRebuildRequest::Rebuild)?;
             return Ok(self.record_scrub(last).map(|()| None)?);
         };
         let assignment = self.assignment()?;
         let is_replaceable = match self.other_copy(&assignment) {
-            Some(_) if self.paths.is_asked_for(DataRepairRequest::Rebuild) => true,
+            Some(_) if self.paths.is_asked_for(ScrubOrRebuildRequest::Rebuild) => true,
             Some((node, id)) => self.is_intact_on(&node, &id).await,
             // A source in another region cannot be asked. The data stays until its fresh copy is complete.
             None => assignment.instance().source.is_some(),
         };
         let remedy = if is_replaceable {
             self.paths
-                .ask_for(DataRepairRequest::Rebuild, &self.host.account)?;
+                .ask_for(ScrubOrRebuildRequest::Rebuild, &self.host.account)?;
             "It is rebuilt"
         } else {
             "No other copy is known to be intact: restore to a point in time"
@@ -252,7 +254,7 @@ impl LocalMember {
     }
 
     /// The damage that shows without reading all pages. A scrub then follows.
-    pub(crate) async fn known_damage(&self) -> Result<Option<BadPage>, ReconcileError> {
+    pub(crate) async fn known_damage(&self) -> Result<Option<FirstBadPage>, ReconcileError> {
         if let Some(bad) = self
             .last_scrub()
             .and_then(|it| it.report.bad.into_iter().next())
@@ -264,14 +266,14 @@ impl LocalMember {
             .await;
         if lost.is_some() {
             self.paths
-                .ask_for(DataRepairRequest::Scrub, &self.host.account)?;
+                .ask_for(ScrubOrRebuildRequest::Scrub, &self.host.account)?;
         }
         Ok(lost)
     }
 
     /// Whether another node's copy has no such damage.
     pub(crate) async fn seems_intact_on(&self, node: &NodeId) -> bool {
-        let answer = self.host.call::<_, Option<BadPage>>(
+        let answer = self.host.call::<_, Option<FirstBadPage>>(
             node,
             LENGTHS_METHOD,
             &self.resource_id,
@@ -290,7 +292,7 @@ impl LocalMember {
         };
         match self
             .host
-            .call::<_, Option<BadPage>>(&node, LENGTHS_METHOD, &id, LENGTHS_TIMEOUT)
+            .call::<_, Option<FirstBadPage>>(&node, LENGTHS_METHOD, &id, LENGTHS_TIMEOUT)
             .await
         {
             Ok(Some(bad)) if bad.fault == PageDamageKind::Checksum => {
@@ -378,13 +380,13 @@ impl LocalMember {
             self.ask_for_scrub(node.clone(), self.resource_id.clone());
         }
         self.paths
-            .ask_for(DataRepairRequest::Scrub, &self.host.account)
+            .ask_for(ScrubOrRebuildRequest::Scrub, &self.host.account)
     }
 
     /// Waits a while for a scrub that was asked for. It may mend what a backup has failed on, and a backup has few attempts.
     pub(crate) async fn let_scrub_mend(&self) {
         let until = Instant::now() + MENDS_WITHIN;
-        while self.paths.is_asked_for(DataRepairRequest::Scrub) && Instant::now() < until {
+        while self.paths.is_asked_for(ScrubOrRebuildRequest::Scrub) && Instant::now() < until {
             sleep(POLL_EVERY / 10).await;
         }
     }
@@ -401,10 +403,10 @@ impl LocalMember {
 
     /// Has a node scrub its copy of an instance, and does not wait for that.
     fn ask_for_scrub(&self, node: NodeId, id: String) {
-        let (host, question) = (self.host.clone(), (id, CopyInspectionCommand::Scrub));
+        let (host, question) = (self.host.clone(), (id, CopyMaintenanceOrder::Scrub));
         tokio::spawn(async move {
             let answer =
-                host.call::<_, InstanceCopyInspection>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
+                host.call::<_, InstanceCopyStatus>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
             if let Err(error) = answer.await {
                 tracing::warn!(%error, "a copy that may be damaged waits for its routine scrub");
             }

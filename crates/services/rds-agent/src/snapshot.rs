@@ -15,7 +15,7 @@ use quorate_rds::model::{
     EventCategory, HostEngineList, InstanceContinuousBackup, Snapshot, SnapshotObject,
     SnapshotStatus, resource_id,
 };
-use quorate_rds::snapshot_packs::SnapshotPackError;
+use quorate_rds::snapshot_pack_transfer::SnapshotPackStorageError;
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
@@ -38,7 +38,7 @@ pub(crate) enum SnapshotError {
     #[error(transparent)]
     Catalog(CatalogError),
     #[error(transparent)]
-    Packs(#[from] SnapshotPackError),
+    Packs(#[from] SnapshotPackStorageError),
     #[error(transparent)]
     Piece(#[from] LogPieceError),
     #[error("{0} does not contain the expected log")]

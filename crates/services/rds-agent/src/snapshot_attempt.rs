@@ -6,10 +6,10 @@ use async_trait::async_trait;
 use quorate_archive::Archive;
 use quorate_base::UnixMillis;
 use quorate_engines::{MemberPaths, data_tarball};
-use quorate_mysql::CopyBlockingReason;
+use quorate_mysql::CopyClientStallReason;
 use quorate_rds::model::{ArchivedLogOffset, ArchivedLogPosition, Snapshot, SnapshotObject};
-use quorate_rds::snapshot_packs;
-use quorate_rds::snapshot_packs::SnapshotPacker;
+use quorate_rds::snapshot_pack_transfer;
+use quorate_rds::snapshot_pack_transfer::SnapshotPacker;
 use tokio::task::spawn_blocking;
 
 use crate::snapshot::SnapshotError;
@@ -65,7 +65,7 @@ pub(crate) struct SnapshotAttempt {
 pub(crate) struct UploadedSnapshot {
     pub(crate) object: SnapshotObject,
     /// Why clients had to wait for the snapshot, if the wait was long.
-    pub(crate) wait: Option<CopyBlockingReason>,
+    pub(crate) wait: Option<CopyClientStallReason>,
 }
 
 impl SnapshotAttempt {
@@ -110,7 +110,7 @@ impl SnapshotAttempt {
             SnapshotFormat::OneObject => None,
         };
         let stored = async {
-            Ok(snapshot_packs::store_packs(
+            Ok(snapshot_pack_transfer::store_packs(
                 &self.archive,
                 &self.stem,
                 earlier.map(|it| (it, self.verifies_shared)),
@@ -120,7 +120,8 @@ impl SnapshotAttempt {
         };
         // Poll the data copy first: if it fails, its error is more informative than that of the upload that it has cut short.
         let (complete_at, manifest) = tokio::try_join!(biased; copied, stored)?;
-        let name = snapshot_packs::store_manifest(&self.archive, &self.stem, &manifest).await?;
+        let name =
+            snapshot_pack_transfer::store_manifest(&self.archive, &self.stem, &manifest).await?;
         Ok(SnapshotObject {
             name: name.to_string(),
             size_bytes: manifest.packs().iter().map(|pack| pack.bytes).sum(),

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use quorate_engines::{DataRepairRequest, EngineError};
+use quorate_engines::{EngineError, ScrubOrRebuildRequest};
 use quorate_rds::decide::storage::{DataSizeHistory, StorageAllocation};
 use quorate_rds::decide::temp_file_quota::TempFileSpace;
 use quorate_rds::model::StorageUsageReport;
 
 use crate::assignment::MemberAssignment;
-use crate::disk_reserve::disk_of;
+use crate::disk_reserve_enforcement::disk_of;
 use crate::member_state::LocalMember;
 
 /// The pause between storage measurements, as a multiple N of the time that one takes. Measuring thus uses at most 1/N of a core.
@@ -233,7 +233,7 @@ impl LocalMember {
             free_bytes: self.data.free_bytes,
             grown_bytes: self.data.grown_bytes,
             reads_only: primary.map_or(self.data.reads_only(), |engine| engine.reads_only),
-            is_damaged: self.paths.is_asked_for(DataRepairRequest::Rebuild),
+            is_damaged: self.paths.is_asked_for(ScrubOrRebuildRequest::Rebuild),
             has_bad_pages: self
                 .last_scrub()
                 .is_some_and(|it| !it.report.bad.is_empty()),

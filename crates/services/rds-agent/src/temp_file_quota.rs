@@ -21,7 +21,7 @@ use quorate_rds::offerings::InstanceClass;
 
 use crate::assignment::MemberAssignment;
 use crate::dependencies::NodeAgentContext;
-use crate::disk_reserve::disk_of;
+use crate::disk_reserve_enforcement::disk_of;
 use crate::storage_usage::time_to_fill;
 
 const REST_MIN: Duration = Duration::from_millis(40);

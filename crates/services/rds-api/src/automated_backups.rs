@@ -17,10 +17,10 @@ use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
-use crate::instance::DatabaseInventory;
-use crate::instance::inventory::id_of;
+use crate::instance::RegionDatabaseRecords;
+use crate::instance::preloaded_records::id_of;
 use crate::snapshot::source_fields;
-use crate::{RdsError, Reply, RequestContext, Result, option_group, refused, restore_time};
+use crate::{HandlerResult, RdsError, RequestContext, Result, option_group, refused, restore_time};
 
 const FILTERS: [&str; 3] = ["status", "db-instance-id", "dbi-resource-id"];
 
@@ -119,7 +119,10 @@ impl InstanceBackupRecords {
 }
 
 /// The instances that have automated backups, or had them when they were deleted.
-fn sources(fleet: &DatabaseInventory, backups: &InstanceBackupRecords) -> Vec<BackedUpInstance> {
+fn sources(
+    fleet: &RegionDatabaseRecords,
+    backups: &InstanceBackupRecords,
+) -> Vec<BackedUpInstance> {
     let instances = fleet.instances.iter().map(|stored| BackedUpInstance {
         id: stored.id.clone(),
         resource_id: stored.record.resource_id.clone(),
@@ -160,7 +163,7 @@ pub(crate) async fn source(
     to: Option<UnixMillis>,
 ) -> Result<(BackedUpInstance, InstanceRestoreSource)> {
     let params = &context.params;
-    let fleet = DatabaseInventory::read(context).await?;
+    let fleet = RegionDatabaseRecords::read(context).await?;
     let backups = InstanceBackupRecords::read(context).await?;
     let named = params.text("SourceDBInstanceIdentifier");
     let resource_id = params.text("SourceDbiResourceId");
@@ -206,11 +209,11 @@ fn arn_of(context: &RequestContext<'_>, source: &BackedUpInstance) -> String {
 }
 
 /// `DescribeDBInstanceAutomatedBackups`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(params, &FILTERS)?;
-    let fleet = DatabaseInventory::read(context).await?;
+    let fleet = RegionDatabaseRecords::read(context).await?;
     let backups = InstanceBackupRecords::read(context).await?;
     let mut listed = sources(&fleet, &backups);
     let instance = params
@@ -246,8 +249,8 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
 }
 
 /// Describes the automated backups of one instance.
-pub(crate) async fn describe_one(context: &RequestContext<'_>, resource_id: &str) -> Reply {
-    let fleet = DatabaseInventory::read(context).await?;
+pub(crate) async fn describe_one(context: &RequestContext<'_>, resource_id: &str) -> HandlerResult {
+    let fleet = RegionDatabaseRecords::read(context).await?;
     let backups = InstanceBackupRecords::read(context).await?;
     let own = sources(&fleet, &backups)
         .into_iter()
@@ -266,7 +269,7 @@ pub(crate) async fn describe_one(context: &RequestContext<'_>, resource_id: &str
 }
 
 /// The list of an instance's automated backups in other regions.
-pub(crate) fn replications(fleet: &DatabaseInventory, id: &str) -> XmlElement {
+pub(crate) fn replications(fleet: &RegionDatabaseRecords, id: &str) -> XmlElement {
     XmlElement::list(
         "DBInstanceAutomatedBackupsReplications",
         fleet.replicated_backups(id),
@@ -277,7 +280,7 @@ pub(crate) fn replications(fleet: &DatabaseInventory, id: &str) -> XmlElement {
     )
 }
 
-fn is_replicated(fleet: &DatabaseInventory, source: &BackedUpInstance) -> bool {
+fn is_replicated(fleet: &RegionDatabaseRecords, source: &BackedUpInstance) -> bool {
     let mut following = fleet.following.iter();
     !source.is_there
         && following.any(|stored| {
@@ -286,7 +289,7 @@ fn is_replicated(fleet: &DatabaseInventory, source: &BackedUpInstance) -> bool {
 }
 
 fn status(
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     backups: &InstanceBackupRecords,
     source: &BackedUpInstance,
 ) -> &'static str {
@@ -304,7 +307,7 @@ fn status(
 
 fn element(
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     backups: &InstanceBackupRecords,
     source: &BackedUpInstance,
     status: &str,
@@ -345,7 +348,7 @@ fn element(
 }
 
 /// `DeleteDBInstanceAutomatedBackup`: of an instance that is gone.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let requested = params
         .text("DbiResourceId")
@@ -357,7 +360,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     })?;
     let is_arn = requested.parse::<Arn>().is_ok();
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let backups = InstanceBackupRecords::read(context).await?;
         let mut sources = sources(&fleet, &backups).into_iter();
         let source = sources.find(|source| match is_arn {

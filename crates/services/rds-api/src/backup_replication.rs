@@ -8,9 +8,9 @@ use quorate_rds::model::{
 };
 
 use crate::automated_backups::describe_one;
-use crate::cross_region::{self, CrossRegionResource};
+use crate::cross_region_sources::{self, CrossRegionResource};
 use crate::instance::validation;
-use crate::{RdsError, Reply, RequestContext, Result, invalid};
+use crate::{HandlerResult, RdsError, RequestContext, Result, invalid};
 
 const RETENTION_DAYS_DEFAULT: u32 = 7;
 const RETENTION_DAYS_MAX: u32 = 35;
@@ -25,7 +25,7 @@ fn source(context: &RequestContext<'_>) -> Result<CrossRegionResource> {
 }
 
 /// `StartDBInstanceAutomatedBackupsReplication`.
-pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn start(context: &RequestContext<'_>) -> HandlerResult {
     let days = validation::amount(&context.params, "BackupRetentionPeriod")?
         .unwrap_or(RETENTION_DAYS_DEFAULT);
     if !(1..=RETENTION_DAYS_MAX).contains(&days) {
@@ -46,7 +46,7 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
     }
     let mut settings = for_this_region(&source.settings);
     settings.backup_retention_days = days;
-    settings.recorded.key = cross_region::key(context, settings.storage_encrypted)?;
+    settings.recorded.key = cross_region_sources::key(context, settings.storage_encrypted)?;
     settings.recorded.backup_tags = context.tags()?;
     let retained = Some(RetainedBackupSource {
         instance: following.name.clone(),
@@ -90,7 +90,7 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `StopDBInstanceAutomatedBackupsReplication`. It needs no answer from the source's region.
-pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn stop(context: &RequestContext<'_>) -> HandlerResult {
     let far = source(context)?;
     let is_meant = |StoredRecord { record, .. }: &StoredRecord<CrossRegionInstanceSource>| {
         record.purpose != CrossRegionReplicationPurpose::Replica

@@ -4,13 +4,13 @@ use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
-use crate::{RdsError, Reply, RequestContext};
+use crate::{HandlerResult, RdsError, RequestContext};
 
 /// The reported expiry date of the region's CA. The certificate itself determines its real validity.
 pub(crate) const VALID_TILL: &str = "2061-01-01T00:00:00.000Z";
 
 /// `DescribeCertificates`.
-pub(crate) fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let own = &context.region.ca_identifier;

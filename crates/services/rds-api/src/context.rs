@@ -8,7 +8,7 @@ use quorate_wire::query::QueryParams;
 use quorate_wire::request_parameters::{QueryActionParams, RequestParameterTable};
 use quorate_wire::tags::read_tags;
 
-use crate::region::RdsRegion;
+use crate::region_dependencies::RdsRegion;
 use crate::request_params::{INSTANCES, MULTI_AZ_CLUSTERS};
 use crate::{RdsError, Result};
 

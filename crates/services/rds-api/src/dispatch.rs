@@ -10,13 +10,13 @@ use crate::clusters::{cluster, endpoint, member, multi_az, restore};
 use crate::request_params::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, OTHERS};
 use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
 use crate::{
-    RdsError, Reply, RequestContext, Result, automated_backups, backup_replication, certificate,
-    engines, event, event_subscription, http_endpoint, instance, log_file, maintenance,
-    option_group, parameter_group as groups, proxy, snapshot, subnet_group, tags,
+    HandlerResult, RdsError, RequestContext, Result, automated_backups, backup_replication,
+    certificate, engines, event, event_subscription, http_endpoint, instance, log_file,
+    maintenance, option_group, parameter_group as groups, proxy, snapshot, subnet_group, tags,
 };
 
 /// Routes an RDS API action to its handler, and returns the response.
-pub(crate) async fn dispatch(action: &str, context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn dispatch(action: &str, context: &RequestContext<'_>) -> HandlerResult {
     if is_on_member(action, context).await? {
         return on_member(action, context).await;
     }
@@ -114,7 +114,7 @@ pub(crate) async fn dispatch(action: &str, context: &RequestContext<'_>) -> Repl
 }
 
 /// Dispatches the actions on DB clusters and their subresources, which are recognized by their names.
-async fn on_cluster(action: &str, context: &RequestContext<'_>) -> Reply {
+async fn on_cluster(action: &str, context: &RequestContext<'_>) -> HandlerResult {
     if let Some(done) = multi_az::perform(action, context).await? {
         return Ok(done);
     }
@@ -172,7 +172,7 @@ async fn on_cluster(action: &str, context: &RequestContext<'_>) -> Reply {
     }
 }
 
-async fn on_proxy(action: &str, context: &RequestContext<'_>) -> Reply {
+async fn on_proxy(action: &str, context: &RequestContext<'_>) -> HandlerResult {
     match action {
         "CreateDBProxy" => proxy::proxies::create(context).await,
         "DescribeDBProxies" => proxy::proxies::describe(context).await,
@@ -184,14 +184,14 @@ async fn on_proxy(action: &str, context: &RequestContext<'_>) -> Reply {
         "DeleteDBProxyEndpoint" => proxy::endpoint::delete(context).await,
         "DescribeDBProxyTargetGroups" => proxy::target_group::describe(context).await,
         "ModifyDBProxyTargetGroup" => proxy::target_group::modify(context).await,
-        "RegisterDBProxyTargets" => proxy::target::register(context).await,
-        "DescribeDBProxyTargets" => proxy::target::describe(context).await,
-        "DeregisterDBProxyTargets" => proxy::target::deregister(context).await,
+        "RegisterDBProxyTargets" => proxy::target_database::register(context).await,
+        "DescribeDBProxyTargets" => proxy::target_database::describe(context).await,
+        "DeregisterDBProxyTargets" => proxy::target_database::deregister(context).await,
         unknown => Err(not_offered(unknown)),
     }
 }
 
-async fn on_deployment(action: &str, context: &RequestContext<'_>) -> Reply {
+async fn on_deployment(action: &str, context: &RequestContext<'_>) -> HandlerResult {
     match action {
         "CreateBlueGreenDeployment" => blue_green::create(context).await,
         "DescribeBlueGreenDeployments" => blue_green::describe(context).await,
@@ -218,7 +218,7 @@ async fn is_on_member(action: &str, context: &RequestContext<'_>) -> Result<bool
 }
 
 /// Routes an action on a DB instance that belongs to an Aurora or Multi-AZ DB cluster to its handler.
-async fn on_member(action: &str, context: &RequestContext<'_>) -> Reply {
+async fn on_member(action: &str, context: &RequestContext<'_>) -> HandlerResult {
     if action != "CreateDBInstance"
         && let Some(done) = multi_az::on_member(action, context).await?
     {

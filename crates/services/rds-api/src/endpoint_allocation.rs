@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use quorate_control::{Endpoint, EndpointAddress, EndpointAddressTable, Txn};
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::transitions::{endpoints, writer_endpoint_id};
+use quorate_rds::clusters::record_changes::{endpoints, writer_endpoint_id};
 
-use crate::instance::inventory::{DatabaseInventory, conflict};
+use crate::instance::preloaded_records::{RegionDatabaseRecords, conflict};
 use crate::{RdsError, RequestContext, Result};
 
 /// Adds new endpoints' claims of their addresses to a transaction. The addresses were free on this gateway. If another gateway
@@ -40,7 +40,7 @@ pub(crate) async fn claim_of_cluster(
 /// Adds a write to `txn` that reserves a new address (IP and port) for an existing endpoint.
 pub(crate) async fn claim_other(
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     txn: Txn,
     endpoint: &str,
     at: EndpointAddress,

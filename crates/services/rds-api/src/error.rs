@@ -8,12 +8,12 @@ use quorate_base::RegionName;
 use quorate_control::{CatalogError, ConflictAwareError};
 use quorate_wire::error::{INTERNAL, ParameterError, UNAVAILABLE, absent, bad};
 use quorate_wire::error_table;
-use quorate_wire::query::QueryError;
+use quorate_wire::query::QueryParseError;
 use quorate_wire::xml::XmlElement;
 
 error_table! {
     RdsError {
-        Query(error: QueryError) => (error.status(), error.code()), "{error}";
+        Query(error: QueryParseError) => (error.status(), error.code()), "{error}";
         Catalog(error: CatalogError) => if matches!(error, CatalogError::Unreadable { .. }) { INTERNAL } else { UNAVAILABLE }, "{error}";
         UnknownAction(name: String) => bad("InvalidAction"), "Could not find operation {name} for version 2014-10-31";
         InvalidValue(why: String) => bad("InvalidParameterValue"), "{why}";
@@ -98,7 +98,7 @@ error_table! {
 /// The result of a step of a handler.
 pub(crate) type Result<T, E = RdsError> = std::result::Result<T, E>;
 /// The result of a handler: the content of its answer's result element, which is empty for actions that have none.
-pub(crate) type Reply = Result<Vec<XmlElement>>;
+pub(crate) type HandlerResult = Result<Vec<XmlElement>>;
 
 /// The error for request parameters that conflict with each other or with the resource.
 pub(crate) fn refused<T>(why: impl Into<String>) -> Result<T> {

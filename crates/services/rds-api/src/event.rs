@@ -7,7 +7,7 @@ use quorate_wire::event_time_range::read_period;
 use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
-use crate::{Reply, RequestContext, invalid, refused};
+use crate::{HandlerResult, RequestContext, invalid, refused};
 
 /// The `SourceType` values that clients may filter by. Those for resources that Quorate lacks never match.
 const SOURCE_TYPES: [&str; 9] = [
@@ -23,7 +23,7 @@ const SOURCE_TYPES: [&str; 9] = [
 ];
 
 /// `DescribeEvents`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read(params)?;
     let period = read_period(params, UnixMillis::now())?;

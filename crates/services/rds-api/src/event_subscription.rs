@@ -8,7 +8,7 @@ use quorate_wire::query::QueryParams;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
-use crate::{RdsError, Reply, RequestContext, Result, identifier, refused};
+use crate::{HandlerResult, RdsError, RequestContext, Result, identifier, refused};
 
 /// The event categories that AWS lists for each kind of source.
 const CATEGORIES: [(&str, &[&str]); 6] = [
@@ -58,7 +58,7 @@ const CATEGORIES: [(&str, &[&str]); 6] = [
 ];
 
 /// `DescribeEventCategories`.
-pub(crate) fn describe_categories(context: &RequestContext<'_>) -> Reply {
+pub(crate) fn describe_categories(context: &RequestContext<'_>) -> HandlerResult {
     DescribeFilters::read(&context.params, &[])?;
     let requested = context.params.text("SourceType");
     requested.map(categories_of).transpose()?;
@@ -81,7 +81,7 @@ pub(crate) fn describe_categories(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `CreateEventSubscription`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = identifier::group_name(params, NAME)?;
     let subscription = EventSubscription {
@@ -104,7 +104,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `ModifyEventSubscription`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     change(context, |subscription| {
         changed(&context.params, subscription)
     })
@@ -112,7 +112,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `AddSourceIdentifierToSubscription`.
-pub(crate) async fn add_source(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn add_source(context: &RequestContext<'_>) -> HandlerResult {
     let id = context.params.required("SourceIdentifier")?;
     change(context, |mut subscription| {
         if !subscription.source_ids.contains(&id.to_ascii_lowercase()) {
@@ -124,7 +124,7 @@ pub(crate) async fn add_source(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `RemoveSourceIdentifierFromSubscription`.
-pub(crate) async fn remove_source(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn remove_source(context: &RequestContext<'_>) -> HandlerResult {
     let id = context.params.required("SourceIdentifier")?;
     change(context, |mut subscription| {
         subscription
@@ -136,7 +136,7 @@ pub(crate) async fn remove_source(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DeleteEventSubscription`.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     retry(|| async {
         let stored = find(context, context.params.required(NAME)?).await?;
         context.commit(Txn::new().remove(&stored)).await?;
@@ -147,7 +147,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DescribeEventSubscriptions`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let found: Vec<StoredRecord<EventSubscription>> = match context.params.text(NAME) {
@@ -170,7 +170,7 @@ async fn find(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord<E
 async fn change(
     context: &RequestContext<'_>,
     edit: impl Fn(EventSubscription) -> Result<EventSubscription> + Sync,
-) -> Reply {
+) -> HandlerResult {
     retry(|| async {
         let stored = find(context, context.params.required(NAME)?).await?;
         let subscription = edit(stored.record.clone())?;

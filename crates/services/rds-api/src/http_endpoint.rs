@@ -2,13 +2,13 @@
 
 use quorate_control::retry;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_wire::xml::XmlElement;
 
 use crate::clusters::serverless::check_nodes;
-use crate::{RdsError, Reply, RequestContext};
+use crate::{HandlerResult, RdsError, RequestContext};
 
-pub(crate) async fn switch(context: &RequestContext<'_>, is_on: bool) -> Reply {
+pub(crate) async fn switch(context: &RequestContext<'_>, is_on: bool) -> HandlerResult {
     let arn = context.params.required("ResourceArn")?;
     let missing = || RdsError::NoAuroraCluster(arn.to_owned());
     let id = arn
@@ -21,7 +21,7 @@ pub(crate) async fn switch(context: &RequestContext<'_>, is_on: bool) -> Reply {
         cluster.settings.http_endpoint = is_on;
         check_nodes(context, &cluster.settings).await?;
         context
-            .commit(transitions::change(&stored, &cluster))
+            .commit(record_changes::change(&stored, &cluster))
             .await?;
         Ok(vec![
             XmlElement::text("ResourceArn", arn),

@@ -5,7 +5,7 @@ use quorate_rds::model::StoredOptions;
 
 use crate::context::RequestContext;
 use crate::error::{RdsError, Result};
-use crate::stored_options::key_arn;
+use crate::stored_option_checks::key_arn;
 
 impl RequestContext<'_> {
     /// The name to store for the KMS key in this request parameter.

@@ -4,19 +4,19 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::{Cluster, MemberIdentifierIndex};
 use quorate_rds::log_file_rpc::{
-    LogFile, LogFileOwner, LogFilePortion, LogFileReadMarker, LogFileReadStart, LogFileRequest,
-    LogFileResponse,
+    LogFile, LogFileOwner, LogFilePortionRequest, LogFileReadMarker, LogFileReadStart,
+    LogFileRequest, LogFileResponse,
 };
 use quorate_rds::model::Instance;
 use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
-use crate::instance::inventory::id_of;
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::instance::preloaded_records::id_of;
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 /// `DescribeDBLogFiles`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read(params)?;
     DescribeFilters::read(params, &[])?;
@@ -48,10 +48,10 @@ fn to_element(file: LogFile) -> XmlElement {
 }
 
 /// `DownloadDBLogFilePortion`.
-pub(crate) async fn download(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn download(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = params.required("LogFileName")?;
-    let piece = LogFilePortion {
+    let piece = LogFilePortionRequest {
         file: name.to_owned(),
         at: params
             .text("Marker")
@@ -101,7 +101,7 @@ fn read_marker(text: &str) -> Result<LogFileReadStart> {
 /// Asks the node that has the logs. An instance that is on no node yet has none.
 async fn ask(
     context: &RequestContext<'_>,
-    piece: Option<LogFilePortion>,
+    piece: Option<LogFilePortionRequest>,
 ) -> Result<LogFileResponse> {
     let name = context.params.required("DBInstanceIdentifier")?;
     let id = id_of(context, name);

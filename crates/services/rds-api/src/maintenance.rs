@@ -2,15 +2,15 @@
 
 use quorate_base::Arn;
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::decide::minor_upgrade::newer_version;
+use quorate_rds::decide::minor_upgrade_target::newer_version;
 use quorate_rds::model::{HostEngineList, Instance};
 use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
-use crate::instance::DatabaseInventory;
-use crate::instance::inventory::id_of;
-use crate::{RdsError, Reply, RequestContext};
+use crate::instance::RegionDatabaseRecords;
+use crate::instance::preloaded_records::id_of;
+use crate::{HandlerResult, RdsError, RequestContext};
 
 /// AWS's name for the pending maintenance action that upgrades to a newer minor version.
 const UPGRADE: &str = "db-upgrade";
@@ -55,7 +55,7 @@ fn element(context: &RequestContext<'_>, id: &str, offered: &PendingMinorUpgrade
 }
 
 /// `DescribePendingMaintenanceActions`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(params, &["db-cluster-id", "db-instance-id"])?;
@@ -63,7 +63,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
         .text("ResourceIdentifier")
         .map(|arn| id_of(context, arn));
     let hosts: Vec<StoredRecord<HostEngineList>> = context.list().await?;
-    let fleet = DatabaseInventory::read(context).await?;
+    let fleet = RegionDatabaseRecords::read(context).await?;
     let view = fleet.instances.iter().filter(|instance| {
         resource.as_ref().is_none_or(|id| *id == instance.id)
             && filters.pass(|name, value| {
@@ -80,7 +80,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `ApplyPendingMaintenanceAction`.
-pub(crate) async fn apply(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn apply(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let resource = params.required("ResourceIdentifier")?;
     let action = params.required("ApplyAction")?;
@@ -96,7 +96,7 @@ pub(crate) async fn apply(context: &RequestContext<'_>) -> Reply {
         return Err(missing());
     }
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let hosts: Vec<StoredRecord<HostEngineList>> = context.list().await?;
         let id = id_of(context, resource);
         let stored = fleet

@@ -6,7 +6,7 @@ use quorate_rds::offerings::EngineProgram;
 use quorate_secrets::{MasterUserSecret, arn, new_id};
 use quorate_wire::xml::XmlElement;
 
-use crate::stored_options::key_arn;
+use crate::stored_option_checks::key_arn;
 use crate::{RdsError, RequestContext, Result, refused};
 
 /// A managed master password's secret, created together with its database.
@@ -58,7 +58,7 @@ fn both() -> RdsError {
 
 /// The change that a modification makes to a managed password.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct MasterPasswordChange {
+pub(crate) struct ManagedPasswordChange {
     /// The verifier of the password that RDS generated.
     pub(crate) verifier: Option<PasswordVerifier>,
     /// The id of the Secrets Manager secret that holds the master password after this change; none if RDS does not manage it.
@@ -73,7 +73,7 @@ enum MasterSecretEdit {
     Discard(String),
 }
 
-impl MasterPasswordChange {
+impl ManagedPasswordChange {
     /// Reads how the request changes the management of the master password. `secret` is the id of its current Secrets Manager
     /// secret. `kind` and `username` are used if a new secret is created.
     pub(crate) async fn requested(
@@ -81,7 +81,7 @@ impl MasterPasswordChange {
         secret: Option<&String>,
         (kind, username): (&str, &str),
         program: EngineProgram,
-    ) -> Result<MasterPasswordChange> {
+    ) -> Result<ManagedPasswordChange> {
         let params = &context.params;
         let managed = params.boolean("ManageMasterUserPassword")?;
         let rotates = params.flag("RotateMasterUserPassword")?;
@@ -89,7 +89,7 @@ impl MasterPasswordChange {
         match secret {
             None if managed == Some(true) => {
                 let new = NewMasterSecret::requested(context, kind, username)?.ok_or_else(both)?;
-                Ok(MasterPasswordChange {
+                Ok(ManagedPasswordChange {
                     verifier: Some(new.verifier(program)),
                     secret: Some(new.id.clone()),
                     edit: Some(MasterSecretEdit::Insert(new)),
@@ -98,16 +98,16 @@ impl MasterPasswordChange {
             None if rotates => refused(
                 "You can't specify RotateMasterUserPassword because ManageMasterUserPassword isn't enabled.",
             ),
-            None => Ok(MasterPasswordChange::default()),
+            None => Ok(ManagedPasswordChange::default()),
             Some(id) if managed == Some(false) => {
                 if !names_one {
                     return refused(
                         "You must specify MasterUserPassword when you disable ManageMasterUserPassword.",
                     );
                 }
-                Ok(MasterPasswordChange {
+                Ok(ManagedPasswordChange {
                     edit: Some(MasterSecretEdit::Discard(id.clone())),
-                    ..MasterPasswordChange::default()
+                    ..ManagedPasswordChange::default()
                 })
             }
             Some(_) if names_one => Err(both()),
@@ -121,15 +121,15 @@ impl MasterPasswordChange {
                 )?;
                 let another = stored.record.rotated();
                 let verifier = program.verifier(&another.current.password);
-                Ok(MasterPasswordChange {
+                Ok(ManagedPasswordChange {
                     verifier: Some(verifier),
                     secret: Some(id.clone()),
                     edit: Some(MasterSecretEdit::Rotate(stored, Box::new(another))),
                 })
             }
-            Some(id) => Ok(MasterPasswordChange {
+            Some(id) => Ok(ManagedPasswordChange {
                 secret: Some(id.clone()),
-                ..MasterPasswordChange::default()
+                ..ManagedPasswordChange::default()
             }),
         }
     }

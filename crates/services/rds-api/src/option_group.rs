@@ -7,13 +7,13 @@ use quorate_rds::model::{InstanceSettings, OptionGroup};
 use quorate_rds::offerings::{AUDIT_OPTION, ApiEngine, audit_settings, family_of, major_of};
 use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryParams;
-use quorate_wire::subnets::OWN_VPC;
+use quorate_wire::subnet_group_layout::OWN_VPC;
 use quorate_wire::xml::XmlElement;
 
 use crate::engines::AvailableEngines;
 use crate::filter::DescribeFilters;
-use crate::instance::{DatabaseInventory, validation};
-use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid, refused};
+use crate::instance::{RegionDatabaseRecords, validation};
+use crate::{HandlerResult, RdsError, RequestContext, Result, identifier, invalid, refused};
 
 const NAME: &str = "OptionGroupName";
 const DEFAULT_PREFIX: &str = "default:";
@@ -76,7 +76,7 @@ pub(crate) async fn hold(
 }
 
 /// `CreateOptionGroup`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = identifier::group_name(params, NAME)?;
     let engine = validation::engine(params.required("EngineName")?)?;
@@ -111,7 +111,7 @@ fn majors(engines: &AvailableEngines, engine: ApiEngine) -> Vec<&str> {
 }
 
 /// `DescribeOptionGroups`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read(params)?;
     DescribeFilters::read(params, &[])?;
@@ -149,7 +149,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DescribeOptionGroupOptions`.
-pub(crate) async fn describe_options(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe_options(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     MarkerPageRequest::read(params)?;
     let engine = validation::engine(params.required("EngineName")?)?;
@@ -184,7 +184,7 @@ pub(crate) async fn describe_options(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `ModifyOptionGroup`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = params.required(NAME)?;
     let included = params.structures("OptionsToInclude", "OptionConfiguration");
@@ -254,11 +254,11 @@ fn settings_of(
 }
 
 /// `DeleteOptionGroup`.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     let name = context.params.required(NAME)?;
     retry(|| async {
         let group = find(context, name).await?;
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         if let Some(user) = fleet.user_of_option_group(&group.id) {
             return Err(RdsError::InvalidOptionGroupState(format!(
                 "The option group '{}' cannot be deleted because it is in use by the DB instance {user}.",

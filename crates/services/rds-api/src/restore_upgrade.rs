@@ -5,7 +5,7 @@ use quorate_rds::offerings::matches_version;
 
 use crate::engines::AvailableEngines;
 use crate::error::refused;
-use crate::instance::upgrade::{UpgradeTarget, target};
+use crate::instance::upgrade::{ResolvedUpgradeVersion, target};
 use crate::{RequestContext, Result};
 
 /// A node of an earlier release, if any, which would drop the record fields of a restore into a later version or into Aurora.
@@ -26,7 +26,7 @@ pub(crate) async fn later_version(
     engine: &str,
     (current, reported): (&str, &str),
     requested: Option<&str>,
-) -> Result<Option<UpgradeTarget>> {
+) -> Result<Option<ResolvedUpgradeVersion>> {
     let Some(requested) = requested
         .filter(|requested| !matches_version(current, requested) && *requested != reported)
     else {

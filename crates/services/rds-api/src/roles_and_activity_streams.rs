@@ -3,13 +3,13 @@
 
 use quorate_control::{Txn, retry};
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{
     ActivityStreamSettings, AssociatedRole, Instance, StoredOptions, id_of_cluster,
 };
 use quorate_wire::xml::XmlElement;
 
-use crate::{RdsError, Reply, RequestContext, Result, invalid};
+use crate::{HandlerResult, RdsError, RequestContext, Result, invalid};
 
 /// The most IAM roles of a database. AWS's quota is five.
 const ROLES_MAX: usize = 20;
@@ -24,7 +24,10 @@ pub(crate) enum IamRoleOwnerKind {
 }
 
 /// `AddRoleToDBInstance` and `AddRoleToDBCluster`.
-pub(crate) async fn add_role(context: &RequestContext<'_>, owner: IamRoleOwnerKind) -> Reply {
+pub(crate) async fn add_role(
+    context: &RequestContext<'_>,
+    owner: IamRoleOwnerKind,
+) -> HandlerResult {
     let (id, role) = requested_role(context, owner)?;
     change(context, owner, &id, |recorded, _| {
         if recorded.roles.iter().any(|other| {
@@ -45,7 +48,10 @@ pub(crate) async fn add_role(context: &RequestContext<'_>, owner: IamRoleOwnerKi
 }
 
 /// `RemoveRoleFromDBInstance` and `RemoveRoleFromDBCluster`.
-pub(crate) async fn remove_role(context: &RequestContext<'_>, owner: IamRoleOwnerKind) -> Reply {
+pub(crate) async fn remove_role(
+    context: &RequestContext<'_>,
+    owner: IamRoleOwnerKind,
+) -> HandlerResult {
     let (id, role) = requested_role(context, owner)?;
     change(context, owner, &id, |recorded, _| {
         let found = recorded.roles.iter().position(|other| *other == role);
@@ -86,7 +92,7 @@ fn bounded(context: &RequestContext<'_>, name: &str) -> Result<String> {
 }
 
 /// `StartActivityStream`.
-pub(crate) async fn start_stream(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn start_stream(context: &RequestContext<'_>) -> HandlerResult {
     let key = bounded(context, "KmsKeyId")?;
     let mode = context.params.required("Mode")?;
     if !["sync", "async"].contains(&mode) {
@@ -120,7 +126,7 @@ pub(crate) async fn start_stream(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `StopActivityStream`.
-pub(crate) async fn stop_stream(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn stop_stream(context: &RequestContext<'_>) -> HandlerResult {
     change(
         context,
         IamRoleOwnerKind::Cluster,
@@ -163,8 +169,8 @@ async fn change(
     context: &RequestContext<'_>,
     owner: IamRoleOwnerKind,
     id: &str,
-    edit: impl Fn(&mut StoredOptions, &str) -> Reply,
-) -> Reply {
+    edit: impl Fn(&mut StoredOptions, &str) -> HandlerResult,
+) -> HandlerResult {
     retry(|| async {
         if owner == IamRoleOwnerKind::Cluster
             && let Some(stored) = context.read::<Cluster>(id).await?
@@ -172,7 +178,7 @@ async fn change(
             let mut cluster = stored.record.clone();
             let answer = edit(&mut cluster.settings.recorded, &cluster.resource_id)?;
             context
-                .commit(transitions::change(&stored, &cluster))
+                .commit(record_changes::change(&stored, &cluster))
                 .await?;
             return Ok(answer);
         }

@@ -11,8 +11,8 @@ use quorate_wire::service::AwsService;
 
 use crate::dispatch::dispatch;
 use crate::model::member as m;
-use crate::region::RdsRegion;
-use crate::{RdsError, Reply, RequestContext, permissions};
+use crate::region_dependencies::RdsRegion;
+use crate::{HandlerResult, RdsError, RequestContext, permissions};
 
 /// Engines, families, windows, and the names that RDS stores in lower case. The name of a blue/green deployment keeps its case, as
 /// do those of databases and users.
@@ -56,7 +56,7 @@ impl QueryServiceSpec for RdsApi {
         &region.name
     }
 
-    async fn perform(request: QueryCall<'_, RdsRegion>) -> Reply {
+    async fn perform(request: QueryCall<'_, RdsRegion>) -> HandlerResult {
         dispatch(request.action, &context(request)).await
     }
 

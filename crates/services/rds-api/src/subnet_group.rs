@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::SubnetGroup;
 use quorate_wire::marker_pagination::MarkerPageRequest;
-use quorate_wire::subnets::{OWN_VPC, SubnetGroupLayout, one_in_each, spread};
+use quorate_wire::subnet_group_layout::{OWN_VPC, SubnetGroupSubnets, one_in_each, spread};
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
-use crate::instance::DatabaseInventory;
-use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid};
+use crate::instance::RegionDatabaseRecords;
+use crate::{HandlerResult, RdsError, RequestContext, Result, identifier, invalid};
 
 /// The group that instances are in when none is asked for. Not stored.
 pub(crate) const DEFAULT_GROUP: &str = "default";
@@ -20,14 +20,14 @@ const SUBNETS_MAX: usize = 20;
 const ZONES_MIN: usize = 2;
 
 /// `CreateDBSubnetGroup`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = identifier::subnet_group_name(params.required(NAME)?)?;
     if name == DEFAULT_GROUP {
         return invalid("The parameter DBSubnetGroupName must not be default.");
     }
     let description = params.required("DBSubnetGroupDescription")?.to_owned();
-    let SubnetGroupLayout { subnets, vpc } = subnets(context).await?;
+    let SubnetGroupSubnets { subnets, vpc } = subnets(context).await?;
     let group = SubnetGroup {
         description,
         subnets,
@@ -41,7 +41,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DescribeDBSubnetGroups`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let mut groups: Vec<(String, SubnetGroup)> = context
@@ -64,7 +64,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `ModifyDBSubnetGroup`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     let name = context.params.required(NAME)?.to_ascii_lowercase();
     let description = context.params.text("DBSubnetGroupDescription");
     let placed = subnets(context).await?;
@@ -83,11 +83,11 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DeleteDBSubnetGroup`.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     let name = context.params.required(NAME)?.to_ascii_lowercase();
     retry(|| async {
         let stored = stored(context, &name).await?;
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         if let Some(user) = fleet.user_of_subnet_group(&name) {
             return Err(RdsError::InvalidSubnetGroupState(format!(
                 "Cannot delete the subnet group '{name}' because at least one database instance: {user} is still using it."
@@ -177,12 +177,12 @@ async fn stored(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord
 }
 
 /// Reads and validates a DB subnet group request's `SubnetIds`, and finds their zones and VPC.
-async fn subnets(context: &RequestContext<'_>) -> Result<SubnetGroupLayout> {
+async fn subnets(context: &RequestContext<'_>) -> Result<SubnetGroupSubnets> {
     let given = context
         .params
         .texts("SubnetIds", "SubnetIdentifier")
         .filter(|ids| !ids.is_empty())
-        .ok_or_else(|| quorate_wire::query::QueryError::Missing(String::from("SubnetIds")))?;
+        .ok_or_else(|| quorate_wire::query::QueryParseError::Missing(String::from("SubnetIds")))?;
     if given.len() > SUBNETS_MAX {
         return invalid(format!(
             "A DB subnet group has at most {SUBNETS_MAX} subnets."
@@ -205,7 +205,7 @@ async fn subnets(context: &RequestContext<'_>) -> Result<SubnetGroupLayout> {
 pub(crate) async fn place(
     context: &RequestContext<'_>,
     subnets: &[&str],
-) -> Result<SubnetGroupLayout> {
+) -> Result<SubnetGroupSubnets> {
     let known = match &context.region.subnets {
         Some(ec2) => ec2
             .describe(&context.region.name, subnets)

@@ -4,7 +4,7 @@ use quorate_base::Arn;
 use quorate_control::{Record, StoredRecord, Txn, retry};
 use quorate_rds::blue_green::BlueGreenDeployment;
 use quorate_rds::clusters::model::{Cluster, ClusterParameterGroup, ClusterSnapshot};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{
     EventSubscription, Instance, OptionGroup, ParameterGroup, Snapshot, SubnetGroup, Tag,
@@ -14,20 +14,20 @@ use quorate_rds::proxies::Proxy;
 use quorate_wire::tags::{check_tag_count, put_tags, read_tag_keys, tag_list};
 
 use crate::clusters::multi_az;
-use crate::instance::DatabaseInventory;
-use crate::{RdsError, Reply, RequestContext, Result, invalid};
+use crate::instance::RegionDatabaseRecords;
+use crate::{HandlerResult, RdsError, RequestContext, Result, invalid};
 
 type Tags = Vec<Tag>;
 
 /// `AddTagsToResource`.
-pub(crate) async fn add(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn add(context: &RequestContext<'_>) -> HandlerResult {
     let added = context.tags()?;
     read_or_edit(context, Some(&|tags| put_tags(tags, &added))).await?;
     Ok(Vec::new())
 }
 
 /// `RemoveTagsFromResource`.
-pub(crate) async fn remove(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn remove(context: &RequestContext<'_>) -> HandlerResult {
     let keys = read_tag_keys(&context.params)?;
     let edit = |tags: &mut Tags| tags.retain(|tag| !keys.contains(&tag.key.as_str()));
     read_or_edit(context, Some(&edit)).await?;
@@ -35,7 +35,7 @@ pub(crate) async fn remove(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `ListTagsForResource`.
-pub(crate) async fn list(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn list(context: &RequestContext<'_>) -> HandlerResult {
     Ok(vec![tag_list(&read_or_edit(context, None).await?)])
 }
 
@@ -123,7 +123,7 @@ impl ResourceTagAccessor<'_> {
             return Ok(Some(tags));
         }
         // The DB instances of a Multi-AZ DB cluster have the cluster's tags.
-        let fleet = DatabaseInventory::read(self.context).await?;
+        let fleet = RegionDatabaseRecords::read(self.context).await?;
         let id = multi_az::member(&fleet, id).map_or(id, |cluster| &cluster.id);
         self.record::<Instance>(id, |it| &mut it.tags).await
     }
@@ -160,7 +160,7 @@ impl ResourceTagAccessor<'_> {
         &self,
         field: impl for<'c> Fn(&str, &'c mut Cluster) -> Option<&'c mut Tags>,
     ) -> Result<Option<Tags>> {
-        self.within(field, transitions::change).await
+        self.within(field, record_changes::change).await
     }
 
     /// Reads or edits the tags of a resource that has no catalog id to look it up by. `field` is tried on every record of type `R`,

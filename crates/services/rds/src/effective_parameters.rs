@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::model::ParameterGroup;
 use crate::offerings::{
-    ACCEPTED_PASSWORDS, EngineProgram, FORCE_SSL, FormulaError, InstanceClass, LOGICAL_REPLICATION,
-    ParameterDefault, ParameterRule, RESTRICTED_PASSWORDS, evaluate, find_class, find_default,
-    lends_admin_privileges, parameter_defaults, rule_of,
+    ACCEPTED_PASSWORDS, EngineParameterTreatment, EngineProgram, FORCE_SSL, FormulaError,
+    InstanceClass, LOGICAL_REPLICATION, ParameterDefault, RESTRICTED_PASSWORDS, evaluate,
+    find_class, find_default, lends_admin_privileges, parameter_defaults, rule_of,
 };
 
 /// The beginning of the names of parameters that RDS has and PostgreSQL does not.
@@ -67,7 +67,11 @@ pub(crate) fn effective_for(
             .contains(&name);
         let is_passed = matches!(
             rule_of(program, name),
-            None | Some(ParameterRule::Open | ParameterRule::Words(..) | ParameterRule::Also(_))
+            None | Some(
+                EngineParameterTreatment::Open
+                    | EngineParameterTreatment::Words(..)
+                    | EngineParameterTreatment::Also(_)
+            )
         );
         if is_foreign || !is_passed || lends_admin_privileges(name, value) {
             continue;

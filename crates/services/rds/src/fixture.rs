@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{AccountId, Epoch, UnixMillis};
-use quorate_control::{Catalog, NodeRoster, NodeSession, NodeSessions, NodeStatusReports};
+use quorate_control::{Catalog, NodeRoster, NodeSessionStatus, NodeSessions, NodeStatusReports};
 
 use crate::clusters::fixture::node;
 use crate::controller::{ControllerConfig, ControllerInputs};
@@ -60,8 +60,8 @@ pub fn make_available(instance: &mut Instance) {
 
 /// The session of a zone's node, which is alive and has reported nothing.
 #[must_use]
-pub fn live_session(zone: char) -> NodeSession {
-    NodeSession {
+pub fn live_session(zone: char) -> NodeSessionStatus {
+    NodeSessionStatus {
         node: node(zone),
         alive: true,
         ended_ms: None,
@@ -75,7 +75,7 @@ pub fn live_session(zone: char) -> NodeSession {
 /// # Panics
 /// If the catalog has a malformed record.
 #[must_use]
-pub fn poll_catalog(catalog: &Catalog, sessions: Vec<NodeSession>) -> ControllerInputs {
+pub fn poll_catalog(catalog: &Catalog, sessions: Vec<NodeSessionStatus>) -> ControllerInputs {
     let config = ControllerConfig {
         owner: RegionAccount {
             region: "us-east-1".parse().expect("it names a region"),

@@ -10,7 +10,7 @@ use crate::offerings::{EngineProgram, find_class};
 
 /// A DB instance that has Performance Insights or exports logs, under its user-visible names.
 #[derive(Debug, Clone, PartialEq)]
-pub struct MonitoredInstance {
+pub struct InstanceMonitoringTarget {
     /// The instance's `DBInstanceIdentifier`.
     pub name: String,
     /// The instance's `DbiResourceId`.
@@ -72,14 +72,14 @@ fn logs(settings: &[&StoredOptions]) -> Vec<(&'static str, EngineLogKind)> {
         .collect()
 }
 
-impl MonitoredInstance {
+impl InstanceMonitoringTarget {
     /// Lists all monitored DB instances of a region.
-    pub fn all(view: &View) -> Result<Vec<MonitoredInstance>, CatalogError> {
+    pub fn all(view: &View) -> Result<Vec<InstanceMonitoringTarget>, CatalogError> {
         let mut all = Vec::from_iter(
             view.table::<Instance>()?
                 .iter()
                 .filter(|it| is_monitored(&it.record.settings.recorded))
-                .flat_map(MonitoredInstance::of_instance),
+                .flat_map(InstanceMonitoringTarget::of_instance),
         );
         for StoredRecord { id, record, .. } in view.table::<Cluster>()?.iter() {
             let shared = &record.settings.recorded;
@@ -87,7 +87,7 @@ impl MonitoredInstance {
                 .members
                 .iter()
                 .filter(|(_, member)| is_monitored(shared) || is_monitored(&member.recorded));
-            all.extend(members.map(|(name, member)| MonitoredInstance {
+            all.extend(members.map(|(name, member)| InstanceMonitoringTarget {
                 name: name.clone(),
                 resource_id: member.resource_id.clone(),
                 cluster: Some(id.clone()),
@@ -107,10 +107,10 @@ impl MonitoredInstance {
 
     fn of_instance(
         StoredRecord { id, record, .. }: &StoredRecord<Instance>,
-    ) -> Vec<MonitoredInstance> {
+    ) -> Vec<InstanceMonitoringTarget> {
         let nodes = || record.topology.members.keys();
         let primary = &record.topology.primary;
-        let own = MonitoredInstance {
+        let own = InstanceMonitoringTarget {
             name: id.clone(),
             resource_id: record.resource_id.clone(),
             cluster: cluster_named(id).map(str::to_owned),
@@ -132,7 +132,7 @@ impl MonitoredInstance {
         };
         form.instances
             .iter()
-            .map(|(zone, it)| MonitoredInstance {
+            .map(|(zone, it)| InstanceMonitoringTarget {
                 name: it.id.clone(),
                 resource_id: it.resource_id.clone(),
                 node: nodes().find(|node| node.zone() == *zone).cloned(),

@@ -2,22 +2,22 @@
 //!
 //! An instance keeps its resource id, by which Terraform knows it. So its earlier backups stay its own.
 
-mod log_chains;
+mod archived_log_listing;
 
 use std::collections::BTreeSet;
 
 use quorate_backup::{ArchivedLogRun, PackedSnapshotManifest, cut_missing, end_chain};
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy, DamageRemedy,
-    Endpoint, Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord, Txn,
-    View, is_object_of, key_of,
+    ArchivedResourceBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy,
+    DamageRemedy, Endpoint, Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage,
+    StoredRecord, Txn, View, is_object_of, key_of,
 };
 
 use crate::blue_green::{BlueGreenDeployment, BlueGreenStage};
 use crate::clusters::model::Cluster;
 use crate::clusters::multi_az_endpoints::change_endpoints;
-use crate::clusters::transitions::member_endpoint_id;
+use crate::clusters::record_changes::member_endpoint_id;
 use crate::decide::backup::{automated_of, bases_of, choose_restore, restorable_to};
 use crate::events::{RegionAccount, instance_event};
 use crate::model::{
@@ -30,7 +30,7 @@ use crate::model::{
 use crate::offerings::major_of;
 use crate::proxies::{GatewayProxyReport, ProxyDrainRequest};
 
-pub use log_chains::archived_log;
+pub use archived_log_listing::archived_log;
 
 /// The reason recorded for the gap in an instance's archived log when the region is restored to an earlier state.
 pub const FORKED: &str = "the region went on from an earlier state";
@@ -38,9 +38,9 @@ pub const FORKED: &str = "the region went on from an earlier state";
 pub const ANY_AGE_DAYS: u32 = u32::MAX;
 
 /// The disaster recovery hook of DB instances.
-pub struct InstanceDisasterRecovery;
+pub struct InstanceRecoveryHooks;
 
-impl RecoveryHooks for InstanceDisasterRecovery {
+impl RecoveryHooks for InstanceRecoveryHooks {
     fn kind(&self) -> &'static str {
         "instance"
     }
@@ -89,10 +89,13 @@ impl RecoveryHooks for InstanceDisasterRecovery {
                 .is_some())
     }
 
-    fn archived(&self, backups: &CatalogWorkingCopy) -> Result<Vec<ArchivedBackup>, CatalogError> {
+    fn archived(
+        &self,
+        backups: &CatalogWorkingCopy,
+    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError> {
         let snapshots = backups.list::<Snapshot>()?;
         let row = |(snapshot, object, at): (&StoredRecord<Snapshot>, _, _)| {
-            ArchivedBackup::snapshot(
+            ArchivedResourceBackup::snapshot(
                 &snapshot.id,
                 reported_name(&snapshot.record.instance),
                 at,
@@ -161,7 +164,7 @@ impl RecoveryHooks for InstanceDisasterRecovery {
         {
             let mut cluster = stored.record.clone();
             crate::global::leave(&mut cluster);
-            catalog.apply(crate::clusters::transitions::change(stored, &cluster));
+            catalog.apply(crate::clusters::record_changes::change(stored, &cluster));
         }
         // Forget cross-region replicas: one may have more data than its restored source, and must not be rebuilt from it.
         catalog.discard_if(|_: &RemoteFollowerRegistration| true)
@@ -170,7 +173,7 @@ impl RecoveryHooks for InstanceDisasterRecovery {
     fn lose(
         &self,
         catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedBackup,
+        backup: &ArchivedResourceBackup,
         missing: &BTreeSet<String>,
         _: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -189,7 +192,7 @@ impl RecoveryHooks for InstanceDisasterRecovery {
     fn mend(
         &self,
         catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedBackup,
+        backup: &ArchivedResourceBackup,
         damage: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
         let snapshot = catalog.read::<Snapshot>(&backup.id)?;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::{Request, Response, StatusCode, header::HOST};
 use quorate_base::{AccountId, BoxedFuture, RegionName};
-use quorate_wire::client::{from_xml, text};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
+use quorate_wire::in_process_client::{from_xml, text};
 use quorate_wire::service::AuthenticatedApiCall;
 use quorate_wire::sigv4::session_token;
 use serde::{Deserialize, Serialize};
@@ -112,7 +112,7 @@ pub trait ApiTransport: Send + Sync {
         route: CallRouting,
         service: &'a str,
         call: AuthenticatedApiCall,
-    ) -> BoxedFuture<'a, Result<Response<Bytes>, ApiListenerError>>;
+    ) -> BoxedFuture<'a, Result<Response<Bytes>, ApiRequestRejection>>;
 }
 
 /// An error response from an AWS API call.
@@ -168,8 +168,8 @@ impl ApiError {
     }
 }
 
-impl From<ApiListenerError> for ApiError {
-    fn from(error: ApiListenerError) -> ApiError {
+impl From<ApiRequestRejection> for ApiError {
+    fn from(error: ApiRequestRejection) -> ApiError {
         ApiError {
             status: error.status,
             code: error.code.to_owned(),
@@ -224,7 +224,7 @@ impl RegionApiClient {
         )
     }
 
-    /// Calls an operation of the API that botocore has by this name. `wire::client::at` reads the result.
+    /// Calls an operation of the API that botocore has by this name. `wire::in_process_client::at` reads the result.
     pub async fn call(&self, api: &str, operation: &str, input: &Value) -> Result<Value, ApiError> {
         let (service, request) = encode(api, operation, input);
         let mut answer = tree(self.send(service, request).await?.body());

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_sdk::{ApiError, CallRouting, DelegatedIdentity, RegionApiClient};
 use quorate_wire::call_permissions::{RequiredPermission, condition_keys};
-use quorate_wire::client::{text, texts};
 use quorate_wire::framework::{
     ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
     ParsedOperationCall, ServiceProtocol, TagChange, TagMap, TokenPageRequest, require,
 };
+use quorate_wire::in_process_client::{text, texts};
 use quorate_wire::model::OperationEnum;
 use serde_json::{Value, json};
 

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use quorate_sdk::{ApiError, CallRouting, RegionApiClient};
-use quorate_wire::client::{at, text, texts};
 use quorate_wire::framework::TagMap;
+use quorate_wire::in_process_client::{at, text, texts};
 use serde_json::{Value, json};
 
 /// The most pages that are read, in case a forwarded endpoint never stops paging.
 const PAGES_MAX: usize = 1_000;
 pub(crate) const API: &str = "resourcegroupstaggingapi";
 
-pub(crate) struct TaggableService {
+pub(crate) struct ServiceTagApiDescription {
     pub(crate) service: &'static str,
     /// The service's listing operations, each with the path of the ARNs in its response.
     lists: &'static [(&'static str, &'static str)],
@@ -28,7 +28,7 @@ pub(crate) struct TaggableService {
 }
 
 #[rustfmt::skip]
-const RDS: TaggableService = TaggableService {
+const RDS: ServiceTagApiDescription = ServiceTagApiDescription {
     service: "rds",
     lists: &[
         ("DescribeDBInstances", "DBInstances.DBInstanceArn"),
@@ -52,7 +52,7 @@ const RDS: TaggableService = TaggableService {
     pair: ["Key", "Value"],
 };
 
-const SECRETS: TaggableService = TaggableService {
+const SECRETS: ServiceTagApiDescription = ServiceTagApiDescription {
     service: "secretsmanager",
     lists: &[("ListSecrets", "SecretList.ARN")],
     token: ["NextToken"; 2],
@@ -62,10 +62,10 @@ const SECRETS: TaggableService = TaggableService {
     ..RDS
 };
 
-pub(crate) const SOURCES: &[TaggableService] = &[
+pub(crate) const SOURCES: &[ServiceTagApiDescription] = &[
     RDS,
     SECRETS,
-    TaggableService {
+    ServiceTagApiDescription {
         service: "elasticache",
         lists: &[
             ("DescribeCacheClusters", "CacheClusters.ARN"),
@@ -78,7 +78,7 @@ pub(crate) const SOURCES: &[TaggableService] = &[
         ],
         ..RDS
     },
-    TaggableService {
+    ServiceTagApiDescription {
         service: "elasticache",
         lists: &[
             ("DescribeServerlessCaches", "ServerlessCaches.ARN"),
@@ -90,7 +90,7 @@ pub(crate) const SOURCES: &[TaggableService] = &[
         token: ["NextToken"; 2],
         ..RDS
     },
-    TaggableService {
+    ServiceTagApiDescription {
         service: "dynamodb",
         lists: &[("ListTables", "TableNames")],
         token: ["LastEvaluatedTableName", "ExclusiveStartTableName"],
@@ -98,14 +98,14 @@ pub(crate) const SOURCES: &[TaggableService] = &[
         read: ["ListTagsOfResource", "Tags"],
         ..SECRETS
     },
-    TaggableService {
+    ServiceTagApiDescription {
         service: "cloudwatch",
         lists: &[("DescribeAlarms", "MetricAlarms.AlarmArn")],
         parameter: "ResourceARN",
         read: ["ListTagsForResource", "Tags.member"],
         ..SECRETS
     },
-    TaggableService {
+    ServiceTagApiDescription {
         service: "kms",
         lists: &[("ListKeys", "Keys.KeyArn")],
         token: ["NextMarker", "Marker"],
@@ -164,7 +164,7 @@ pub(crate) async fn forwarded(
         .collect())
 }
 
-impl TaggableService {
+impl ServiceTagApiDescription {
     pub(crate) async fn arns(&self, client: &RegionApiClient) -> Result<Vec<String>, ApiError> {
         let mut all = Vec::new();
         for (operation, path) in self.lists {

@@ -99,9 +99,9 @@ impl Drop for FakeS3 {
     }
 }
 
-type S3Response = Response<Full<Bytes>>;
+type FakeS3Response = Response<Full<Bytes>>;
 
-struct S3Request {
+struct ReceivedS3Request {
     method: Method,
     key: String,
     query: BTreeMap<String, String>,
@@ -109,13 +109,16 @@ struct S3Request {
     body: Bytes,
 }
 
-async fn answer(state: &Mutex<FakeS3State>, request: Request<Incoming>) -> Result<S3Response, !> {
+async fn answer(
+    state: &Mutex<FakeS3State>,
+    request: Request<Incoming>,
+) -> Result<FakeS3Response, !> {
     let (head, body) = request.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
     let url = Url::parse(&format!("http://s3{}", head.uri)).unwrap();
     let path = url.path().trim_start_matches('/');
     let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
-    let call = S3Request {
+    let call = ReceivedS3Request {
         method: head.method,
         key: key.to_owned(),
         query: url.query_pairs().into_owned().collect(),
@@ -142,7 +145,7 @@ async fn answer(state: &Mutex<FakeS3State>, request: Request<Incoming>) -> Resul
     Ok(state.carry_out(&call))
 }
 
-impl S3Request {
+impl ReceivedS3Request {
     fn is_signed(&self) -> bool {
         let signature = self.headers.get("authorization");
         signature.is_some_and(|value| {
@@ -157,7 +160,7 @@ impl S3Request {
 }
 
 impl FakeS3State {
-    fn carry_out(&mut self, request: &S3Request) -> S3Response {
+    fn carry_out(&mut self, request: &ReceivedS3Request) -> FakeS3Response {
         let upload = request.query.get("uploadId");
         match (request.method.as_str(), upload) {
             ("GET", _) if request.key.is_empty() => self.list(request),
@@ -178,7 +181,7 @@ impl FakeS3State {
         }
     }
 
-    fn put(&mut self, request: &S3Request) -> S3Response {
+    fn put(&mut self, request: &ReceivedS3Request) -> FakeS3Response {
         if request.header("if-none-match") == Some("*") && self.objects.contains_key(&request.key) {
             return failure(412, "PreconditionFailed");
         }
@@ -198,7 +201,7 @@ impl FakeS3State {
         xml("<CopyObjectResult><ETag>\"e\"</ETag></CopyObjectResult>")
     }
 
-    fn get(&self, request: &S3Request) -> S3Response {
+    fn get(&self, request: &ReceivedS3Request) -> FakeS3Response {
         let Some(bytes) = self.objects.get(&request.key) else {
             return failure(404, "NoSuchKey");
         };
@@ -214,7 +217,7 @@ impl FakeS3State {
         answer
     }
 
-    fn begin(&mut self) -> S3Response {
+    fn begin(&mut self) -> FakeS3Response {
         self.next_upload += 1;
         let upload = format!("upload-{}", self.next_upload);
         self.uploads.insert(upload.clone(), BTreeMap::new());
@@ -223,7 +226,7 @@ impl FakeS3State {
         ))
     }
 
-    fn put_part(&mut self, request: &S3Request, upload: &str) -> S3Response {
+    fn put_part(&mut self, request: &ReceivedS3Request, upload: &str) -> FakeS3Response {
         let Some(parts) = self.uploads.get_mut(upload) else {
             return failure(404, "NoSuchUpload");
         };
@@ -234,7 +237,7 @@ impl FakeS3State {
         plain(200, Bytes::new())
     }
 
-    fn complete(&mut self, request: &S3Request, upload: &str) -> S3Response {
+    fn complete(&mut self, request: &ReceivedS3Request, upload: &str) -> FakeS3Response {
         let Some(parts) = self.uploads.remove(upload) else {
             return failure(404, "NoSuchUpload");
         };
@@ -245,7 +248,7 @@ impl FakeS3State {
         xml("<CompleteMultipartUploadResult><ETag>\"e\"</ETag></CompleteMultipartUploadResult>")
     }
 
-    fn list(&self, request: &S3Request) -> S3Response {
+    fn list(&self, request: &ReceivedS3Request) -> FakeS3Response {
         assert_eq!(request.query["list-type"], "2");
         let prefix = request.query.get("prefix").map_or("", String::as_str);
         let after = request
@@ -284,7 +287,7 @@ fn read_range(text: &str, size: usize) -> Range<usize> {
     first.parse().unwrap()..size.min(last + 1)
 }
 
-fn plain(status: u16, body: Bytes) -> S3Response {
+fn plain(status: u16, body: Bytes) -> FakeS3Response {
     Response::builder()
         .status(StatusCode::from_u16(status).unwrap())
         .header("etag", "\"e\"")
@@ -294,11 +297,11 @@ fn plain(status: u16, body: Bytes) -> S3Response {
         .unwrap()
 }
 
-fn xml(body: &str) -> S3Response {
+fn xml(body: &str) -> FakeS3Response {
     plain(200, Bytes::from(body.to_owned()))
 }
 
-fn failure(status: u16, code: &str) -> S3Response {
+fn failure(status: u16, code: &str) -> FakeS3Response {
     plain(
         status,
         Bytes::from(format!("<Error><Code>{code}</Code></Error>")),

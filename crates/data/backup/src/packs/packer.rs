@@ -12,7 +12,7 @@ use quorate_base::UnixMillis;
 use super::manifest::{
     CHUNK_BYTES, ChunkPack, FileChunk, ManifestFileEntry, PackedSnapshotManifest,
 };
-use crate::read_ahead::ReadAhead;
+use crate::background_reader::ReadAhead;
 
 /// The size at which a pack, an archive object of file chunks, is full.
 pub const PACK_BYTES: usize = 64 << 20;

@@ -13,7 +13,7 @@ use super::manifest::{CHUNK_BYTES, PackedSnapshotManifest, damaged};
 
 /// A destination of a snapshot's chunk: a file, and an offset in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct ChunkDestination {
+struct ChunkRestoreLocation {
     chunk: usize,
     file: usize,
     at: u64,
@@ -25,7 +25,7 @@ pub struct ChunkUnpacker {
     manifest: PackedSnapshotManifest,
     folder: PathBuf,
     /// For each archive object (pack), the file positions at which its chunks belong, ordered by chunk.
-    places: Vec<Vec<ChunkDestination>>,
+    places: Vec<Vec<ChunkRestoreLocation>>,
 }
 
 impl ChunkUnpacker {
@@ -49,7 +49,7 @@ impl ChunkUnpacker {
                 .open(path)?;
             let mut at = 0;
             for &chunk in &entry.chunks {
-                places[manifest.chunks[chunk].pack].push(ChunkDestination { chunk, file, at });
+                places[manifest.chunks[chunk].pack].push(ChunkRestoreLocation { chunk, file, at });
                 at += manifest.chunks[chunk].bytes;
             }
         }

@@ -1,6 +1,6 @@
 //! Tests of a serverless cache's request and reply parsers, with input split at various boundaries.
 
-use super::request_tag::{ReplySubstitutionTag, SubstituteReply};
+use super::reply_substitution::{ReplySubstitutionTag, SubstituteReply};
 use super::topology::slot_of;
 use super::{ServerlessClusterTopology, ServerlessReplyParser, ServerlessRequestFilter};
 use crate::ecpu_meter::EcpuMeter;

@@ -2,8 +2,8 @@
 //!
 //! It stays the same through failovers, because the gateway moves both ports.
 
-use super::request_filter::ARGUMENTS_MAX;
-use super::request_tag::{MISSING, ReplySubstitutionTag, SubstituteReply};
+use super::reply_substitution::{MISSING, ReplySubstitutionTag, SubstituteReply};
+use super::request_metering::ARGUMENTS_MAX;
 use crate::settings::ServerlessFrontSettings;
 
 const SLOTS: u16 = 16_384;

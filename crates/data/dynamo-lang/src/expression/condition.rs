@@ -9,7 +9,7 @@ use std::cmp::Ordering;
 use serde::{Deserialize, Serialize};
 
 use super::compare::{begins_with, contains, order, size};
-use super::condition_check;
+use super::condition_validation;
 use super::kind::ExpressionKind;
 use super::paths::find;
 use super::placeholders::Placeholders;
@@ -96,7 +96,7 @@ impl Condition {
         text: &str,
         placeholders: &mut Placeholders,
     ) -> Result<Condition, ValidationError> {
-        condition_check::parse(kind.into(), text, placeholders)
+        condition_validation::parse(kind.into(), text, placeholders)
     }
 
     /// Evaluates the condition against `item`. `None` is a missing item, which has no attributes.

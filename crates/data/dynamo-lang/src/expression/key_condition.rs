@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::condition::{Condition, ConditionInstruction, ConditionPredicate, Operand};
-use super::condition_check;
+use super::condition_validation;
 use super::kind::ExpressionKind;
 use super::parser::ExpressionParser;
 use super::placeholders::Placeholders;
@@ -170,7 +170,7 @@ pub(crate) fn parse_unbound(
     kind.check_size(text)?;
     let mut parser = ExpressionParser::new(text);
     let root = parser.condition().map_err(|what| kind.error(what))?;
-    let condition = condition_check::check(&parser, kind, root, placeholders)
+    let condition = condition_validation::check(&parser, kind, root, placeholders)
         .map_err(|what| kind.error(what))?;
     check_operators(&parser, root)?;
     let mut conditions: Vec<(String, SortKeyCondition)> = Vec::new();

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use super::parsed_update::{
+    ParsedUpdate, SetValueInstruction, UpdateExpressionAction, UpdateExpressionResult,
+};
 use super::paths::{find, step_into};
 use super::projection::Projection;
 use super::syntax_tree::ArithmeticOperator;
-use super::update::{
-    ParsedUpdate, SetValueInstruction, UpdateExpressionAction, UpdateExpressionResult,
-};
 use crate::{AttributeValue, DocumentPath, Item, PathStep, ValidationError};
 
 /// An error that only evaluation against an item can find.

@@ -7,12 +7,12 @@ use super::condition_builder::{path_required, type_error};
 use super::kind::ExpressionKind;
 use super::lexer::{ExpressionTokenKind, Keyword, OperatorSymbol};
 use super::lexical_checks::{check_nodes, check_operand_count, check_operators, check_path};
+use super::parsed_update::{ParsedUpdate, SetValueInstruction, UpdateExpressionAction};
 use super::parser::ExpressionParser;
 use super::paths::{check_clashes, describe};
 use super::placeholders::Placeholders;
 use super::resolve_placeholders::{ConstantTable, resolve_path};
 use super::syntax_tree::{RawPathStep, SyntaxNode, SyntaxNodeId};
-use super::update::{ParsedUpdate, SetValueInstruction, UpdateExpressionAction};
 use crate::{AttributeValue, DocumentPath, ValidationError};
 
 /// The four clauses of an update: SET, REMOVE, ADD and DELETE.
@@ -214,7 +214,7 @@ fn resolve_action<'a>(
 ) -> Result<UpdateExpressionAction, String> {
     match (&action.value, action.section) {
         (RawActionValue::Nodes(from, root), _) => {
-            let mut resolver = SetValueCompiler {
+            let mut resolver = UpdateSetValueCompiler {
                 parser,
                 from: *from,
                 values,
@@ -269,14 +269,14 @@ struct CompiledSetValue {
     type_name: Option<&'static str>,
 }
 
-struct SetValueCompiler<'a, 'v> {
+struct UpdateSetValueCompiler<'a, 'v> {
     parser: &'a ExpressionParser<'a>,
     from: SyntaxNodeId,
     values: &'v mut ConstantTable<'a>,
     shapes: Vec<Option<CompiledSetValue>>,
 }
 
-impl SetValueCompiler<'_, '_> {
+impl UpdateSetValueCompiler<'_, '_> {
     fn visit(
         &mut self,
         id: SyntaxNodeId,

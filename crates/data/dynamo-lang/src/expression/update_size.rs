@@ -5,8 +5,8 @@
 //! `itemSizeBySurface`, and dynoxide's capture of 86 expressions, October 2026). Transactions and PartiQL are held to the
 //! size of the item alone.
 
+use super::parsed_update::{ParsedUpdate, SetValueInstruction, UpdateExpressionAction};
 use super::syntax_tree::ArithmeticOperator;
-use super::update::{ParsedUpdate, SetValueInstruction, UpdateExpressionAction};
 use crate::{DocumentPath, PathStep, value_bytes};
 
 const UPDATE_BYTES: usize = 3;

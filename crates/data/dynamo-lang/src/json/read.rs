@@ -9,15 +9,17 @@ use serde::Deserialize;
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::sets::{binaries, numbers, strings};
-use super::{NESTING_MAX, WireExpressionValues, WireItem, WireValue, serialization, validation};
+use super::{
+    JsonAttributeValueField, NESTING_MAX, WireExpressionValues, WireItem, serialization, validation,
+};
 use crate::number::Number;
 use crate::value::AttributeValue;
 
-impl<'de> Deserialize<'de> for WireValue {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<WireValue, D::Error> {
+impl<'de> Deserialize<'de> for JsonAttributeValueField {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<JsonAttributeValueField, D::Error> {
         AttributeValueSeed { level: 1 }
             .deserialize(from)
-            .map(WireValue)
+            .map(JsonAttributeValueField)
     }
 }
 
@@ -66,7 +68,7 @@ enum AttributeTypeTag {
 
 /// AWS's error messages for a JSON value of the wrong type inside a DynamoDB attribute value. The source is the tests that the
 /// dynalite emulator runs against AWS.
-struct TypeMismatchMessages {
+struct JsonTypeErrorMessages {
     text: &'static str,
     number: &'static str,
     truth: [&'static str; 2],
@@ -77,7 +79,7 @@ struct TypeMismatchMessages {
 const NOT_EXPECTED: &str = "Start of structure or map found where not expected";
 const FIELD_TYPE: &str = "Unexpected field type";
 
-const STRING: TypeMismatchMessages = TypeMismatchMessages {
+const STRING: JsonTypeErrorMessages = JsonTypeErrorMessages {
     text: "",
     number: "NUMBER_VALUE cannot be converted to String",
     truth: [
@@ -87,28 +89,28 @@ const STRING: TypeMismatchMessages = TypeMismatchMessages {
     array: "Unrecognized collection type class java.lang.String",
     object: NOT_EXPECTED,
 };
-const BOOLEAN: TypeMismatchMessages = TypeMismatchMessages {
+const BOOLEAN: JsonTypeErrorMessages = JsonTypeErrorMessages {
     text: "Unexpected token received from parser",
     number: "NUMBER_VALUE cannot be converted to Boolean",
     truth: ["", ""],
     array: "Unrecognized collection type class java.lang.Boolean",
     object: NOT_EXPECTED,
 };
-const BLOB: TypeMismatchMessages = TypeMismatchMessages {
+const BLOB: JsonTypeErrorMessages = JsonTypeErrorMessages {
     text: "",
     number: "only base-64-encoded strings are convertible to bytes",
     truth: ["only base-64-encoded strings are convertible to bytes"; 2],
     array: "Unrecognized collection type class java.nio.ByteBuffer",
     object: NOT_EXPECTED,
 };
-const LIST: TypeMismatchMessages = TypeMismatchMessages {
+const LIST: JsonTypeErrorMessages = JsonTypeErrorMessages {
     text: FIELD_TYPE,
     number: FIELD_TYPE,
     truth: [FIELD_TYPE; 2],
     array: "",
     object: NOT_EXPECTED,
 };
-const MAP: TypeMismatchMessages = TypeMismatchMessages {
+const MAP: JsonTypeErrorMessages = JsonTypeErrorMessages {
     text: FIELD_TYPE,
     number: FIELD_TYPE,
     truth: [FIELD_TYPE; 2],
@@ -116,7 +118,7 @@ const MAP: TypeMismatchMessages = TypeMismatchMessages {
             com.amazonaws.dynamodb.v20120810.AttributeValue>",
     object: "",
 };
-const STRUCTURE: TypeMismatchMessages = TypeMismatchMessages {
+const STRUCTURE: JsonTypeErrorMessages = JsonTypeErrorMessages {
     text: "Unexpected value type in payload",
     number: "Unexpected value type in payload",
     truth: ["Unexpected value type in payload"; 2],

@@ -11,7 +11,7 @@ use crate::{DocumentPath, Projection, ValidationError};
 /// The expression parameters and legacy parameters that a DynamoDB request uses. Each list is in the order in which AWS's error
 /// messages for the operation name them.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct UsedRequestParameters<'a> {
+pub struct ExpressionAndLegacyParameters<'a> {
     /// The parameters of this request that are no expressions, as in `["Expected", "ConditionalOperator"]`.
     pub legacy: &'a [&'a str],
     /// The expressions of this request, as in `["UpdateExpression"]`.
@@ -32,7 +32,7 @@ pub struct UsedRequestParameters<'a> {
 ///
 /// # Errors
 /// When the combination is invalid, with AWS's message.
-pub fn check_parameters(found: &UsedRequestParameters<'_>) -> Result<(), ValidationError> {
+pub fn check_parameters(found: &ExpressionAndLegacyParameters<'_>) -> Result<(), ValidationError> {
     // The legacy `KeyConditions` may be combined with any expression except `KeyConditionExpression`.
     let has_key_expression = found.expressions.contains(&"KeyConditionExpression");
     let legacy: Vec<&str> = found

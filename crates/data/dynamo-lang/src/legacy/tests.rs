@@ -389,38 +389,39 @@ fn key_conditions_are_bound_to_the_key() {
 
 #[test]
 fn parameters_that_cannot_stand_together() {
-    let refusal = |found: UsedRequestParameters<'_>| check_parameters(&found).unwrap_err().message;
+    let refusal =
+        |found: ExpressionAndLegacyParameters<'_>| check_parameters(&found).unwrap_err().message;
     let query = ["FilterExpression", "KeyConditionExpression"];
     let mixed = "Can not use both expression and non-expression parameters in the same request: ";
     assert_eq!(
-        refusal(UsedRequestParameters {
+        refusal(ExpressionAndLegacyParameters {
             legacy: &["AttributeUpdates", "Expected", "ConditionalOperator"],
             expressions: &["UpdateExpression"],
             joined: Some(LegacyConditionalOperator::And),
-            ..UsedRequestParameters::default()
+            ..ExpressionAndLegacyParameters::default()
         }),
         format!(
             "{mixed}Non-expression parameters: {{AttributeUpdates, Expected, ConditionalOperator}} Expression parameters: {{UpdateExpression}}"
         )
     );
     assert_eq!(
-        refusal(UsedRequestParameters {
+        refusal(ExpressionAndLegacyParameters {
             legacy: &["QueryFilter", "KeyConditions"],
             expressions: &["ProjectionExpression"],
-            ..UsedRequestParameters::default()
+            ..ExpressionAndLegacyParameters::default()
         }),
         format!(
             "{mixed}Non-expression parameters: {{QueryFilter}} Expression parameters: {{ProjectionExpression}}"
         )
     );
-    let with_keys = UsedRequestParameters {
+    let with_keys = ExpressionAndLegacyParameters {
         legacy: &["KeyConditions"],
         expressions: &["FilterExpression"],
-        ..UsedRequestParameters::default()
+        ..ExpressionAndLegacyParameters::default()
     };
     assert_eq!(check_parameters(&with_keys), Ok(()));
     assert_eq!(
-        refusal(UsedRequestParameters {
+        refusal(ExpressionAndLegacyParameters {
             expressions: &["KeyConditionExpression"],
             ..with_keys
         }),
@@ -429,10 +430,10 @@ fn parameters_that_cannot_stand_together() {
         )
     );
     assert_eq!(
-        refusal(UsedRequestParameters {
+        refusal(ExpressionAndLegacyParameters {
             names: true,
             values: true,
-            ..UsedRequestParameters::default()
+            ..ExpressionAndLegacyParameters::default()
         }),
         "ExpressionAttributeNames can only be specified when using expressions"
     );
@@ -449,18 +450,18 @@ fn parameters_that_cannot_stand_together() {
         ),
     ] {
         assert_eq!(
-            refusal(UsedRequestParameters {
+            refusal(ExpressionAndLegacyParameters {
                 values: true,
                 value_expressions,
-                ..UsedRequestParameters::default()
+                ..ExpressionAndLegacyParameters::default()
             }),
             format!("{values}{reported}")
         );
     }
     assert_eq!(
-        refusal(UsedRequestParameters {
+        refusal(ExpressionAndLegacyParameters {
             joined: Some(LegacyConditionalOperator::Or),
-            ..UsedRequestParameters::default()
+            ..ExpressionAndLegacyParameters::default()
         }),
         "ConditionalOperator cannot be used without Filter or Expected"
     );

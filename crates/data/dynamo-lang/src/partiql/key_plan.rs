@@ -48,7 +48,7 @@ pub struct SingleItemTarget {
 
 /// The operators with which a single-item PartiQL statement may specify its key attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AllowedKeyOperators {
+pub enum SingleItemKeyOperators {
     /// Each key attribute must be compared with `=`. This applies to writes.
     Equality,
     /// Each key attribute must be compared with `=`, or with an IN list of one value. This applies to reads.
@@ -60,7 +60,7 @@ pub enum AllowedKeyOperators {
 pub fn named_item<'a>(
     condition: &Condition,
     names: impl IntoIterator<Item = &'a str>,
-    naming: AllowedKeyOperators,
+    naming: SingleItemKeyOperators,
 ) -> Option<SingleItemTarget> {
     let conjuncts = conjuncts(condition);
     let mut used = Vec::new();
@@ -71,7 +71,7 @@ pub fn named_item<'a>(
         for (number, conjunct) in conjuncts.iter().enumerate() {
             let test = single_test(condition, conjunct);
             let listed = matches!(test, Some(ConditionPredicate::In(..)));
-            if listed && naming == AllowedKeyOperators::Equality {
+            if listed && naming == SingleItemKeyOperators::Equality {
                 continue;
             }
             let values = test.and_then(|test| values_of(condition, test, name));

@@ -10,12 +10,14 @@ mod lexer;
 mod literal;
 mod select;
 mod statement;
-mod where_clause;
+mod where_parser;
 
 #[cfg(test)]
 mod tests;
 
-pub use key_plan::{AllowedKeyOperators, KeyAccessPlan, SingleItemTarget, named_item, plan_keys};
+pub use key_plan::{
+    KeyAccessPlan, SingleItemKeyOperators, SingleItemTarget, named_item, plan_keys,
+};
 pub use lexer::with_table_prefix;
 pub use select::{SelectStatement, SelectedColumn};
 pub use statement::{

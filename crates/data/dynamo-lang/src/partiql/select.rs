@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cursor::{PartiqlTokenCursor, unexpected};
 use super::lexer::PartiqlToken;
-use super::where_clause;
+use super::where_parser;
 use crate::expression::find;
 use crate::{Condition, DocumentPath, Item, PathStep, ValidationError};
 
@@ -57,7 +57,7 @@ pub(super) fn parse(
     let (table, index) = source(cursor)?;
     refuse_alias(cursor, &["WHERE", "ORDER", "LIMIT", "GROUP"])?;
     let condition = if cursor.take_word("WHERE") {
-        where_clause::parse(cursor)?
+        where_parser::parse(cursor)?
     } else {
         Condition::default()
     };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::cursor::{PartiqlTokenCursor, not_well_formed, unexpected};
 use super::lexer::PartiqlToken;
 use super::select::{self, SelectStatement, refuse_alias, source};
-use super::{assignment, literal, where_clause};
+use super::{assignment, literal, where_parser};
 use crate::{AttributeValue, Condition, Item, ParsedUpdate, ValidationError};
 
 /// The longest statement, in characters; the API refuses longer ones before they are parsed.
@@ -211,7 +211,7 @@ fn delete(cursor: &mut PartiqlTokenCursor<'_>) -> Result<DeleteStatement, Valida
 
 fn condition(cursor: &mut PartiqlTokenCursor<'_>) -> Result<Condition, ValidationError> {
     if cursor.take_word("WHERE") {
-        where_clause::parse(cursor)
+        where_parser::parse(cursor)
     } else {
         Ok(Condition::default())
     }

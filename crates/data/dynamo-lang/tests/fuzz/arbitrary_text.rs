@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use quorate_dynamo_lang::partiql::{AllowedKeyOperators, PartiqlStatement, named_item, plan_keys};
+use quorate_dynamo_lang::partiql::{
+    PartiqlStatement, SingleItemKeyOperators, named_item, plan_keys,
+};
 use quorate_dynamo_lang::{
     AttributeValue, Condition, ConditionParameterKind, Item, KeyCondition, ParsedUpdate,
     Placeholders, Projection,
@@ -203,7 +205,7 @@ fn try_statement(text: &str) {
                 let _ = named_item(
                     &select.condition,
                     ["pk", "sk"],
-                    AllowedKeyOperators::OneValue,
+                    SingleItemKeyOperators::OneValue,
                 );
             }
             PartiqlStatement::Update(update) => {

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use quorate_dynamo_lang::{Item, item_bytes};
 
-use crate::bulk_load::sorter::{ExternalSorter, KeyValueRow, SortedRows};
+use crate::bulk_load::sorter::{BulkLoadRow, ExternalSorter, SortedRows};
 use crate::bulk_load::{BulkLoadBatch, BulkLoadTotals};
-use crate::bytes::Bytes;
 use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::StoreError;
 use crate::key_layout::{self, TableRowKind};
 use crate::partition_spec::{PartitionSpec, position_of};
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding::{self, StoredItem};
 
 const PART_BYTES: usize = 512 << 10;
@@ -169,7 +169,7 @@ impl BulkLoadRows {
         &mut self,
         spec: &PartitionSpec,
         local: &mut BulkLoadLsiRows,
-    ) -> Result<Option<KeyValueRow>, StoreError> {
+    ) -> Result<Option<BulkLoadRow>, StoreError> {
         let Some(derived) = &mut self.derived else {
             return Err(StoreError::Damaged("the order of seeds"));
         };
@@ -194,7 +194,7 @@ impl BulkLoadRows {
         &mut self,
         spec: &PartitionSpec,
         index: u16,
-    ) -> Result<Option<KeyValueRow>, StoreError> {
+    ) -> Result<Option<BulkLoadRow>, StoreError> {
         self.sort_indexes()?;
         let number = index.to_be_bytes();
         let wanted = |key: &[u8]| {
@@ -276,10 +276,12 @@ struct BulkLoadBatcher {
 
 impl BulkLoadBatcher {
     /// Appends a row to the current bulk load batch, and returns the batch once it is full.
-    fn add(&mut self, (key, value): KeyValueRow) -> Option<BulkLoadBatch> {
+    fn add(&mut self, (key, value): BulkLoadRow) -> Option<BulkLoadBatch> {
         self.totals.rows += 1;
         self.bytes += key.len() + value.len();
-        self.next.rows.push((Bytes(key), Bytes(value)));
+        self.next
+            .rows
+            .push((SerdeByteString(key), SerdeByteString(value)));
         (self.bytes >= PART_BYTES).then(|| {
             self.bytes = 0;
             std::mem::take(&mut self.next)

@@ -9,16 +9,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::bulk_load::BulkLoadRows;
 use crate::bulk_load::sorter::ExternalSorter;
-use crate::bytes::Bytes;
 use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::{ReadError, StoreError};
 use crate::partition::Partition;
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding;
 
 /// The rows of a new GSI, derived from one page of the table's items.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct GsiBackfillPage {
-    rows: Vec<(Bytes, Bytes)>,
+    rows: Vec<(SerdeByteString, SerdeByteString)>,
     /// The size of the items that were read, also of those that are not in the index.
     pub table_bytes: u64,
     /// The row key to resume at, which may be in the next partition.
@@ -42,7 +42,8 @@ impl Partition {
             let record = value_encoding::decode_record(image)?;
             page.table_bytes += u64::from(record.bytes);
             if let Some(key) = derived_rows::global_key(&spec, index, &record.item) {
-                page.rows.push((Bytes(key), Bytes(view.row(&record))));
+                page.rows
+                    .push((SerdeByteString(key), SerdeByteString(view.row(&record))));
             }
             Ok(())
         })?;
@@ -77,7 +78,7 @@ impl UnsortedGsiRows {
     /// # Errors
     /// When the disk fails.
     pub fn add(&mut self, page: GsiBackfillPage) -> Result<(), StoreError> {
-        for (Bytes(key), Bytes(row)) in page.rows {
+        for (SerdeByteString(key), SerdeByteString(row)) in page.rows {
             self.bytes += row.len() as u64;
             self.rows.add(super::key_of_index(self.index, &key), row)?;
         }

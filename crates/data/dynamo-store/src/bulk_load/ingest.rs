@@ -11,11 +11,11 @@ use crate::bulk_load::{BulkLoadBatch, BulkLoadTotals, check_space};
 use crate::error::StoreError;
 use crate::hash_range_rows;
 use crate::partition::{
-    NodeKeyValueDatabase, Partition, PartitionApplyState, PartitionInner, PartitionSchemaMetadata,
-    PartitionStorageStatus,
+    NodeKeyValueDatabase, Partition, PartitionApplyState, PartitionInner, PartitionLifecycleState,
+    PartitionSchemaMetadata,
 };
 use crate::partition_spec::{PartitionId, PartitionSpec};
-use crate::store::PartitionStore;
+use crate::store::NodePartitionStore;
 
 /// A bulk load fsyncs after this many bytes. A larger fsync would delay those of the Raft log, and so clients' writes.
 const SYNC_EVERY_BYTES: usize = 2 << 20;
@@ -23,7 +23,7 @@ const SYNC_EVERY_BYTES: usize = 2 << 20;
 /// While clients write, a bulk load sleeps for this multiple of its working time.
 const REST_FACTOR: u32 = 2;
 
-impl PartitionStore {
+impl NodePartitionStore {
     /// Bulk loads a partition from sorted rows (a seed), atomically and durably. Like the right half of a split, it has no
     /// applied log position and a generation above 0. A seed has no TTL index: `SetIndexes` builds it. Blocks.
     ///
@@ -36,7 +36,7 @@ impl PartitionStore {
         parts: impl Iterator<Item = BulkLoadBatch>,
     ) -> Result<(), StoreError> {
         spec.ttl_attribute = None;
-        let partition = self.create_as(id, spec.clone(), PartitionStorageStatus::Removing)?;
+        let partition = self.create_as(id, spec.clone(), PartitionLifecycleState::Removing)?;
         let planted = partition.inner.bulk_load(parts);
         if planted.is_err() {
             // Delete the rows before unregistering the partition, so that no other partition takes its range meanwhile.
@@ -51,7 +51,7 @@ impl Partition {
     /// Whether the partition is still being bulk loaded.
     #[must_use]
     pub fn is_bulk_loading(&self) -> bool {
-        self.inner.state().head.status == PartitionStorageStatus::Removing
+        self.inner.state().head.status == PartitionLifecycleState::Removing
     }
 }
 
@@ -76,7 +76,7 @@ impl PartitionInner {
         let head = PartitionApplyState {
             items: totals.items,
             bytes: totals.bytes,
-            ..PartitionApplyState::empty(PartitionStorageStatus::Serving)
+            ..PartitionApplyState::empty(PartitionLifecycleState::Serving)
         };
         self.note(&described, &head, true)
     }

@@ -1,7 +1,7 @@
 //! Bulk loading. A **seed** is a new partition's initial content: its sorted rows, written straight into the database's files.
 //!
 //! ```text
-//!  UnsortedBulkLoadItems ── sort ──▶ BulkLoadRows ──▶ BulkLoadBatch, … ──▶ PartitionStore::bulk_load, on each replica
+//!  UnsortedBulkLoadItems ── sort ──▶ BulkLoadRows ──▶ BulkLoadBatch, … ──▶ NodePartitionStore::bulk_load, on each replica
 //! ```
 
 mod build;
@@ -14,7 +14,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::bytes::Bytes;
+use crate::serde_byte_string::SerdeByteString;
 
 pub use build::{BulkLoadRows, UnsortedBulkLoadItems};
 pub use gsi_backfill::{GsiBackfillPage, UnsortedGsiRows};
@@ -25,7 +25,7 @@ const FREE_BYTES_MIN: u64 = 512 << 20;
 /// The next batch of rows in a partition's bulk load.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct BulkLoadBatch {
-    rows: Vec<(Bytes, Bytes)>,
+    rows: Vec<(SerdeByteString, SerdeByteString)>,
     /// The totals of the partition's whole bulk load. Only its last batch has them.
     totals: Option<BulkLoadTotals>,
 }

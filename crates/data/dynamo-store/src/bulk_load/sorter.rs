@@ -12,7 +12,7 @@ const RUN_BYTES: usize = 32 << 20;
 const ROW_OVERHEAD: usize = 80;
 const BUFFER_BYTES: usize = 64 << 10;
 
-pub(super) type KeyValueRow = (Vec<u8>, Vec<u8>);
+pub(super) type BulkLoadRow = (Vec<u8>, Vec<u8>);
 
 pub(super) struct ExternalSorter {
     folder: PathBuf,
@@ -20,7 +20,7 @@ pub(super) struct ExternalSorter {
     /// The sorted runs of the external merge sort. They share one open file, so the file descriptor limit does not bound their
     /// number.
     runs: Vec<ScratchReader>,
-    rows: Vec<KeyValueRow>,
+    rows: Vec<BulkLoadRow>,
     bytes: usize,
 }
 
@@ -95,7 +95,7 @@ impl SortedRows {
     pub(super) fn next_if(
         &mut self,
         wanted: impl Fn(&[u8]) -> bool,
-    ) -> io::Result<Option<KeyValueRow>> {
+    ) -> io::Result<Option<BulkLoadRow>> {
         let Some(mut row) = self.pop_if(wanted)? else {
             return Ok(None);
         };
@@ -105,7 +105,7 @@ impl SortedRows {
         Ok(Some(row))
     }
 
-    fn pop_if(&mut self, wanted: impl Fn(&[u8]) -> bool) -> io::Result<Option<KeyValueRow>> {
+    fn pop_if(&mut self, wanted: impl Fn(&[u8]) -> bool) -> io::Result<Option<BulkLoadRow>> {
         let first = self.firsts.peek_mut().filter(|first| wanted(&first.0.key));
         let Some(Reverse(first)) = first.map(PeekMut::pop) else {
             return Ok(None);

@@ -3,13 +3,13 @@
 use quorate_dynamo_lang::{Item, KeySchema};
 use serde::{Deserialize, Serialize};
 
-use crate::bytes::Bytes;
 use crate::error::StoreError;
+use crate::serde_byte_string::SerdeByteString;
 use crate::{result_page, value_encoding};
 
 /// An encoded item, decoded only on demand.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EncodedItem(pub(crate) Bytes);
+pub struct EncodedItem(pub(crate) SerdeByteString);
 
 impl EncodedItem {
     /// The item.
@@ -26,7 +26,7 @@ impl EncodedItem {
 pub struct ItemChange {
     /// The change's timestamp: the earliest point in time whose restore includes it.
     pub stamp_ms: u64,
-    pub(crate) key: Bytes,
+    pub(crate) key: SerdeByteString,
     /// The item before the change; none if it did not exist.
     pub old: Option<EncodedItem>,
     /// The item after the change; none if it does not exist then.

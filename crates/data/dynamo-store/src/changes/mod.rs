@@ -17,4 +17,4 @@ pub use consumers::{
     ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLogMetadata, ChangeSequence, ShardId,
     StreamShard,
 };
-pub use read::{ChangeLogSnapshot, ChangePage};
+pub use read::{ChangeLogReadView, ChangePage};

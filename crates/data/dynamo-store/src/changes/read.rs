@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::change::{ChangeLogEntry, EncodedItem, ItemChange};
 use super::consumers::{ChangeLogMetadata, ChangeSequence};
-use crate::bytes::Bytes;
 use crate::error::{ReadError, StoreError};
 use crate::key_layout::{self, TableRowKind};
 use crate::partition::{NodeKeyValueDatabase, Partition};
 use crate::partition_spec::{HashRange, PartitionId, position_of};
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding;
 
 /// The maximum size of one page read from a partition's change log, as in AWS's `GetRecords`.
@@ -27,7 +27,7 @@ pub struct ChangePage {
 
 /// A consistent snapshot of a partition's hash range and change log metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ChangeLogSnapshot {
+pub struct ChangeLogReadView {
     /// The partition's id.
     pub partition: PartitionId,
     /// The partition's hash range.
@@ -64,7 +64,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the store failed.
-    pub fn extent(&self) -> Result<ChangeLogSnapshot, StoreError> {
+    pub fn extent(&self) -> Result<ChangeLogReadView, StoreError> {
         let _one = self.inner.applying();
         let state = self.inner.serving()?;
         let locks = if state.head.locks == 0 {
@@ -73,7 +73,7 @@ impl Partition {
             self.locks(u64::MAX)?
         };
         let log = state.head.log.clone();
-        Ok(ChangeLogSnapshot {
+        Ok(ChangeLogReadView {
             partition: self.inner.id,
             range: state.spec().range,
             outbox: state.head.outbox_len,
@@ -163,9 +163,9 @@ impl Partition {
         let next = self.page_from(row, |key, image| {
             items.push(ItemChange {
                 stamp_ms: 0,
-                key: Bytes(key.to_vec()),
+                key: SerdeByteString(key.to_vec()),
                 old: None,
-                new: Some(EncodedItem(Bytes(image.to_vec()))),
+                new: Some(EncodedItem(SerdeByteString(image.to_vec()))),
                 by_service: false,
             });
             Ok(())

@@ -2,11 +2,11 @@
 
 use super::change::{ChangeLogEntry, EncodedItem, ItemChange};
 use super::consumers::{ChangeConsumerId, ChangeConsumers, ChangeLogMetadata, ChangeSequence};
-use crate::bytes::Bytes;
 use crate::error::StoreError;
 use crate::key_layout::{self, TableRowKind};
-use crate::log_effect::{ApplyOutcome, WriteEffect};
+use crate::log_effect::{ApplyOutcome, ItemWriteLogEntry};
 use crate::partition_spec::{GsiSenderId, PartitionId};
+use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;
 
@@ -44,7 +44,7 @@ impl StagedWriteBatch<'_> {
     }
 
     /// Whether a write leaves the item's content unchanged. In a global table, such a write may still update the item's timestamp.
-    fn changes_nothing(&self, write: &WriteEffect) -> Result<bool, StoreError> {
+    fn changes_nothing(&self, write: &ItemWriteLogEntry) -> Result<bool, StoreError> {
         Ok(match (&write.image, write.old_bytes) {
             (None, None) => true,
             (Some(new), Some(bytes)) if bytes == write.new_bytes && self.head.sharing.is_used() => {
@@ -62,7 +62,7 @@ impl StagedWriteBatch<'_> {
     /// Records a write in the change log, before the item is replaced. A transaction supplies its own timestamp.
     pub(crate) fn note_change(
         &mut self,
-        write: &WriteEffect,
+        write: &ItemWriteLogEntry,
         stamp_ms: Option<u64>,
     ) -> Result<(), StoreError> {
         let open = || self.head.log.taps.list.iter().filter(|tap| tap.is_open);
@@ -86,13 +86,13 @@ impl StagedWriteBatch<'_> {
             if wants_new {
                 image.clone()
             } else {
-                Bytes::default()
+                SerdeByteString::default()
             }
         });
         self.append(Some(ItemChange {
             stamp_ms,
             key: write.key.clone(),
-            old: old.map(Bytes).map(EncodedItem),
+            old: old.map(SerdeByteString).map(EncodedItem),
             new: new.map(EncodedItem),
             by_service: write.by_service,
         }));

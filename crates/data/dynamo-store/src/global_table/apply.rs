@@ -2,8 +2,8 @@
 
 use serde::de::DeserializeOwned;
 
-use super::effect::GlobalTableEffect;
-use super::key_span::KeySpan;
+use super::key_span::GlobalTableKeyRange;
+use super::raft_entries::GlobalTableEffect;
 use super::state::{GlobalReplicationConfig, RegionWriteAdmission};
 use super::version::{
     AcceptorState, Ballot, GlobalWriteTimestamp, HybridTime, RegionalReplicaId,
@@ -12,7 +12,7 @@ use super::version::{
 use crate::changes::{ChangeSequence, EncodedItem};
 use crate::error::StoreError;
 use crate::key_layout::{self, TableRowKind};
-use crate::log_effect::{ApplyOutcome, WriteEffect};
+use crate::log_effect::{ApplyOutcome, ItemWriteLogEntry};
 use crate::partition_spec::HashedItemKey;
 use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;
@@ -115,13 +115,13 @@ impl StagedWriteBatch<'_> {
         }
         let is_empty = self.rows_of(TableRowKind::Items, 1)?.is_empty()
             && self.rows_of(TableRowKind::Marks, 1)?.is_empty();
-        let all = (!is_empty).then(|| KeySpan::from(self.spec().range));
+        let all = (!is_empty).then(|| GlobalTableKeyRange::from(self.spec().range));
         self.head.sharing.follow(revision, plan, all.as_ref());
         Ok(())
     }
 
     /// Timestamps a local write, and queues it for replication to the other regions.
-    pub(crate) fn stamp_own(&mut self, write: &WriteEffect, lineage: VersionPaxosMetadata) {
+    pub(crate) fn stamp_own(&mut self, write: &ItemWriteLogEntry, lineage: VersionPaxosMetadata) {
         let sharing = &mut self.head.sharing;
         if !sharing.is_used() {
             return;
@@ -137,7 +137,7 @@ impl StagedWriteBatch<'_> {
 
     fn queue(
         &mut self,
-        write: &WriteEffect,
+        write: &ItemWriteLogEntry,
         stamp: GlobalWriteTimestamp,
         lineage: &VersionPaxosMetadata,
     ) {
@@ -159,7 +159,7 @@ impl StagedWriteBatch<'_> {
 
     fn stamp(
         &mut self,
-        write: &WriteEffect,
+        write: &ItemWriteLogEntry,
         stamp: GlobalWriteTimestamp,
         lineage: &VersionPaxosMetadata,
     ) {
@@ -180,7 +180,11 @@ impl StagedWriteBatch<'_> {
     fn merge(
         &mut self,
         from: RegionalReplicaId,
-        writes: Vec<(GlobalWriteTimestamp, VersionPaxosMetadata, WriteEffect)>,
+        writes: Vec<(
+            GlobalWriteTimestamp,
+            VersionPaxosMetadata,
+            ItemWriteLogEntry,
+        )>,
         relays: bool,
     ) -> Result<ApplyOutcome, StoreError> {
         if !self.head.sharing.peers.contains_key(&from) {
@@ -254,7 +258,7 @@ impl StagedWriteBatch<'_> {
     fn choose(
         &mut self,
         lineage: VersionPaxosMetadata,
-        write: WriteEffect,
+        write: ItemWriteLogEntry,
     ) -> Result<ApplyOutcome, StoreError> {
         if let Some(outcome) = self.outdated(&write) {
             return Ok(outcome);

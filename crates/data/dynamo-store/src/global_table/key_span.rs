@@ -6,7 +6,7 @@ use crate::partition_spec::{HashRange, HashedItemKey};
 
 /// A non-empty range of a global table's item keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeySpan {
+pub struct GlobalTableKeyRange {
     pub(super) from: HashedItemKey,
     /// The range's exclusive end; none at the table's end.
     pub(super) to: Option<HashedItemKey>,
@@ -18,29 +18,29 @@ pub struct KeyPage<T> {
     /// The page's results, in key order.
     pub found: Vec<T>,
     /// The unread remainder of the range.
-    pub rest: Option<KeySpan>,
+    pub rest: Option<GlobalTableKeyRange>,
 }
 
-impl From<HashRange> for KeySpan {
-    fn from(range: HashRange) -> KeySpan {
+impl From<HashRange> for GlobalTableKeyRange {
+    fn from(range: HashRange) -> GlobalTableKeyRange {
         let key = |position: u64| HashedItemKey(position.to_be_bytes().to_vec());
-        KeySpan {
+        GlobalTableKeyRange {
             from: key(range.first),
             to: range.last.checked_add(1).map(key),
         }
     }
 }
 
-impl From<HashedItemKey> for KeySpan {
-    fn from(key: HashedItemKey) -> KeySpan {
-        KeySpan {
+impl From<HashedItemKey> for GlobalTableKeyRange {
+    fn from(key: HashedItemKey) -> GlobalTableKeyRange {
+        GlobalTableKeyRange {
             to: Some(HashedItemKey([&key.0[..], &[0]].concat())),
             from: key,
         }
     }
 }
 
-impl KeySpan {
+impl GlobalTableKeyRange {
     /// The hash position at which the key range begins.
     #[must_use]
     pub fn position(&self) -> u64 {
@@ -48,21 +48,21 @@ impl KeySpan {
     }
 
     /// The part of this range from `key` on, if any.
-    pub(super) fn starting_at(&self, key: HashedItemKey) -> Option<KeySpan> {
+    pub(super) fn starting_at(&self, key: HashedItemKey) -> Option<GlobalTableKeyRange> {
         let from = key.max(self.from.clone());
         self.to
             .as_ref()
             .is_none_or(|to| from < *to)
-            .then(|| KeySpan {
+            .then(|| GlobalTableKeyRange {
                 from,
                 to: self.to.clone(),
             })
     }
 
     /// The intersection with a partition's hash range.
-    pub(super) fn within(&self, range: HashRange) -> Option<KeySpan> {
-        let own = KeySpan::from(range);
+    pub(super) fn within(&self, range: HashRange) -> Option<GlobalTableKeyRange> {
+        let own = GlobalTableKeyRange::from(range);
         let to = [self.to.clone(), own.to].into_iter().flatten().min();
-        KeySpan { from: own.from, to }.starting_at(self.from.clone())
+        GlobalTableKeyRange { from: own.from, to }.starting_at(self.from.clone())
     }
 }

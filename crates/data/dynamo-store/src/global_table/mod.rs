@@ -8,14 +8,14 @@
 //!   is applied.
 
 mod apply;
-mod effect;
 mod key_span;
-mod read;
+mod raft_entries;
+mod replication_reads;
 mod state;
 mod version;
 
-pub use effect::GlobalTableEffect;
-pub use key_span::{KeyPage, KeySpan};
+pub use key_span::{GlobalTableKeyRange, KeyPage};
+pub use raft_entries::GlobalTableEffect;
 pub use state::{
     GlobalReplicationConfig, GlobalReplicationState, PeerRegionSendState, RegionWriteAdmission,
 };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::key_span::KeySpan;
+use super::key_span::GlobalTableKeyRange;
 use super::version::{GlobalWriteTimestamp, HybridTime, RegionalReplicaId, VersionPaxosMetadata};
 use crate::changes::ChangeSequence;
 use crate::partition_spec::HashRange;
@@ -42,7 +42,7 @@ pub struct PeerRegionSendState {
     /// The first entry of the replication queue that the peer region lacks.
     pub sent: ChangeSequence,
     /// The key range whose items and tombstones must still be sent to the peer region in a full copy. None if no copy is under way.
-    pub copy: Option<KeySpan>,
+    pub copy: Option<GlobalTableKeyRange>,
 }
 
 /// A partition's global table replication state.
@@ -122,7 +122,7 @@ impl GlobalReplicationState {
         &mut self,
         revision: u64,
         plan: GlobalReplicationConfig,
-        all: Option<&KeySpan>,
+        all: Option<&GlobalTableKeyRange>,
     ) {
         // The writes of a region that left the global table may have reached only some of the others. So all items are copied to
         // every peer region again.

@@ -49,7 +49,7 @@ fn halves(spec: &PartitionSpec) -> [PartitionSpec; 2] {
 }
 
 /// The rows of tables and indexes, and the sums of the partitions' counts.
-fn contents(store: &PartitionStore) -> impl PartialEq + use<> {
+fn contents(store: &NodePartitionStore) -> impl PartialEq + use<> {
     let all = store.partitions().into_iter();
     let all: Vec<_> = all
         .map(|id| store.partition(id).unwrap().unwrap())
@@ -77,7 +77,7 @@ fn seeds_make_the_rows_that_writes_would_and_outlast_a_restart() {
     let entries = base.outbox(0, usize::MAX).unwrap();
     apply(
         &index,
-        &PartitionEffect::IndexBatch { source, entries }.encode(),
+        &LoggedPartitionChange::IndexBatch { source, entries }.encode(),
     );
 
     let home = TempStore::open();
@@ -89,7 +89,7 @@ fn seeds_make_the_rows_that_writes_would_and_outlast_a_restart() {
     seeds.end().unwrap();
     assert!(contents(&home.store) == contents(&written.store));
     drop(home.store);
-    let opened = PartitionStore::open(home.folder.path()).unwrap();
+    let opened = NodePartitionStore::open(home.folder.path()).unwrap();
     assert!(contents(&opened) == contents(&written.store));
 }
 
@@ -104,7 +104,7 @@ fn rows_that_were_read_under_writes_and_the_outbox_make_the_whole_index() {
         let entries = base.outbox(from, usize::MAX).unwrap();
         apply(
             index,
-            &PartitionEffect::IndexBatch { source, entries }.encode(),
+            &LoggedPartitionChange::IndexBatch { source, entries }.encode(),
         );
     };
     items().for_each(|item| _ = write(&base, &WriteOp::Restore { item }));

@@ -35,8 +35,8 @@ fn effects() -> Vec<Vec<u8>> {
     }
     done(evaluate(&leader, &delete("p", 3)).unwrap().effect.unwrap());
     for (txn, end) in [
-        (TxnId(1), PartitionEffect::Commit { txn: TxnId(1) }),
-        (TxnId(2), PartitionEffect::Abort { txn: TxnId(2) }),
+        (TxnId(1), LoggedPartitionChange::Commit { txn: TxnId(1) }),
+        (TxnId(2), LoggedPartitionChange::Abort { txn: TxnId(2) }),
     ] {
         let ops = [
             delete("p", 1),
@@ -46,27 +46,27 @@ fn effects() -> Vec<Vec<u8>> {
         done(leader.prepare(1_000, txn, &ops, &latch).unwrap().effect);
         done(end.encode());
     }
-    done(PartitionEffect::TrimOutbox { upto: 4 }.encode());
-    let set = PartitionEffect::SetIndexes {
+    done(LoggedPartitionChange::TrimOutbox { upto: 4 }.encode());
+    let set = LoggedPartitionChange::SetIndexes {
         global_indexes: base_spec().global_indexes,
         ttl_attribute: Some(String::from("a")),
     };
     done(set.encode());
-    let fill = PartitionEffect::Backfill {
+    let fill = LoggedPartitionChange::Backfill {
         index: GLOBAL,
         after: None,
         limit: 3,
     };
     done(fill.encode());
     done(evaluate(&leader, &delete("p", 0)).unwrap().effect.unwrap());
-    let split = PartitionEffect::Split {
+    let split = LoggedPartitionChange::Split {
         at: 1 << 63,
         right: PartitionId(9),
         right_items: 2,
         right_bytes: 40,
     };
     done(split.encode());
-    done(PartitionEffect::TrimOutbox { upto: 6 }.encode());
+    done(LoggedPartitionChange::TrimOutbox { upto: 6 }.encode());
     effects
 }
 
@@ -128,7 +128,7 @@ fn after_a_crash_at_any_step_the_log_gives_the_same_rows() {
     let wanted = dump(&partition);
     let mut behind = 0;
     for at in 0..effects.len() {
-        let store = PartitionStore::open(&copies.path().join(at.to_string())).unwrap();
+        let store = NodePartitionStore::open(&copies.path().join(at.to_string())).unwrap();
         let again = store.partition(PartitionId(1)).unwrap().unwrap();
         behind +=
             usize::from(again.mark().unwrap() != Some((at as u64 + 1).to_be_bytes().to_vec()));
@@ -164,7 +164,7 @@ fn a_removal_that_was_cut_short_ends_when_the_store_opens() {
         &put(r#"{"pk":{"S":"p"},"sk":{"N":"1"},"a":{"N":"1"}}"#),
     );
     let removing = crate::partition::PartitionApplyState::empty(
-        crate::partition::PartitionStorageStatus::Removing,
+        crate::partition::PartitionLifecycleState::Removing,
     );
     let row = crate::key_layout::head_row(PartitionId(1));
     let rows = &partition.inner.shared.rows;
@@ -173,7 +173,7 @@ fn a_removal_that_was_cut_short_ends_when_the_store_opens() {
     home.store.flush().unwrap();
     let TempStore { store, folder } = home;
     drop((store, partition));
-    let store = PartitionStore::open(folder.path()).unwrap();
+    let store = NodePartitionStore::open(folder.path()).unwrap();
     assert!(store.partitions().is_empty());
     let other = store.create(PartitionId(2), index_spec()).unwrap();
     assert_eq!(dump(&other).len(), 2);

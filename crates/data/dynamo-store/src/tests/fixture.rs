@@ -15,7 +15,7 @@ pub(crate) const GLOBAL: u16 = 2;
 
 /// A store in a temporary folder.
 pub(crate) struct TempStore {
-    pub(crate) store: PartitionStore,
+    pub(crate) store: NodePartitionStore,
     pub(crate) folder: TempDir,
 }
 
@@ -26,9 +26,12 @@ impl TempStore {
 
     pub(crate) fn with(limits: StoreLimits) -> TempStore {
         let folder = TempDir::new().unwrap();
-        let store =
-            PartitionStore::open_with(folder.path(), &quorate_cipher::Cipher::ephemeral(), limits)
-                .unwrap();
+        let store = NodePartitionStore::open_with(
+            folder.path(),
+            &quorate_cipher::Cipher::ephemeral(),
+            limits,
+        )
+        .unwrap();
         TempStore { store, folder }
     }
 

@@ -52,7 +52,7 @@ fn a_snapshot_takes_the_place_of_what_is_there() {
 fn only_the_range_is_in_it() {
     let home = TempStore::open();
     let left = filled(&home);
-    let split = PartitionEffect::Split {
+    let split = LoggedPartitionChange::Split {
         at: 1 << 63,
         right: PartitionId(2),
         right_items: 0,
@@ -60,7 +60,10 @@ fn only_the_range_is_in_it() {
     };
     apply(&left, &split.encode());
     let right = home.store.partition(PartitionId(2)).unwrap().unwrap();
-    apply(&right, &PartitionEffect::TrimOutbox { upto: 1 }.encode());
+    apply(
+        &right,
+        &LoggedPartitionChange::TrimOutbox { upto: 1 }.encode(),
+    );
     // A replica that missed a partition split installs only the left half's snapshot, which frees the hash range for the right
     // half.
     let other = TempStore::open();
@@ -115,7 +118,7 @@ fn a_bad_snapshot_leaves_no_state_and_a_good_one_heals() {
     other.store.flush().unwrap();
     let TempStore { store, folder } = other;
     drop((store, to));
-    let store = PartitionStore::open(folder.path()).unwrap();
+    let store = NodePartitionStore::open(folder.path()).unwrap();
     let to = store.partition(PartitionId(1)).unwrap().unwrap();
     assert!(to.is_loading());
     to.read_snapshot(&mut bytes.as_slice(), &mark).unwrap();
@@ -126,14 +129,14 @@ fn a_bad_snapshot_leaves_no_state_and_a_good_one_heals() {
 }
 
 /// A reader of Raft snapshot bytes that copies the store's folder at each read, to capture the intermediate states on disk.
-struct FolderCopyingReader<'a> {
+struct CrashStateCapturingReader<'a> {
     bytes: &'a [u8],
     folder: &'a Path,
     copies: PathBuf,
     reads: usize,
 }
 
-impl Read for FolderCopyingReader<'_> {
+impl Read for CrashStateCapturingReader<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         copy(self.folder, &self.copies.join(self.reads.to_string()));
         self.reads += 1;
@@ -158,7 +161,7 @@ fn a_crash_at_any_step_of_the_reading_leaves_the_old_state_or_none_and_reading_a
     other.store.flush().unwrap();
     let old_mark = to.mark().unwrap();
     let copies = TempDir::new().unwrap();
-    let mut stream = FolderCopyingReader {
+    let mut stream = CrashStateCapturingReader {
         bytes: &bytes,
         folder: other.folder.path(),
         copies: copies.path().to_owned(),
@@ -171,7 +174,7 @@ fn a_crash_at_any_step_of_the_reading_leaves_the_old_state_or_none_and_reading_a
     let mut old = 0;
     let mut torn = 0;
     for step in 0..=steps {
-        let store = PartitionStore::open(&copies.path().join(step.to_string())).unwrap();
+        let store = NodePartitionStore::open(&copies.path().join(step.to_string())).unwrap();
         let again = store.partition(PartitionId(1)).unwrap().unwrap();
         let found = again.mark().unwrap();
         if again.is_loading() {

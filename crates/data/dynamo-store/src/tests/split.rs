@@ -15,9 +15,9 @@ fn filled(home: &TempStore) -> Partition {
     partition
 }
 
-fn split(partition: &Partition) -> (PartitionSplitPoint, PartitionEffect) {
+fn split(partition: &Partition) -> (PartitionSplitPoint, LoggedPartitionChange) {
     let plan = partition.plan_split().unwrap().unwrap();
-    let effect = PartitionEffect::Split {
+    let effect = LoggedPartitionChange::Split {
         at: plan.at,
         right: PartitionId(2),
         right_items: plan.right_items,
@@ -105,7 +105,7 @@ fn a_prepared_transaction_goes_to_both_sides() {
     assert_eq!(right.locks(2_000).unwrap()[0].txn, txn);
     for side in [&left, &right] {
         assert_eq!(
-            apply(side, &PartitionEffect::Commit { txn }.encode()),
+            apply(side, &LoggedPartitionChange::Commit { txn }.encode()),
             ApplyOutcome::Applied
         );
         assert_eq!((side.stats().items, side.stats().locks), (0, 0));
@@ -116,7 +116,7 @@ fn a_prepared_transaction_goes_to_both_sides() {
 fn a_split_outside_the_range_is_refused() {
     let home = TempStore::open();
     let left = filled(&home);
-    let outside = PartitionEffect::Split {
+    let outside = LoggedPartitionChange::Split {
         at: 0,
         right: PartitionId(2),
         right_items: 0,
@@ -137,7 +137,7 @@ fn both_sides_are_there_after_a_restart() {
     home.store.flush().unwrap();
     let TempStore { store, folder } = home;
     drop((store, left));
-    let store = PartitionStore::open(folder.path()).unwrap();
+    let store = NodePartitionStore::open(folder.path()).unwrap();
     assert_eq!(store.partitions(), [PartitionId(1), PartitionId(2)]);
     let left = store.partition(PartitionId(1)).unwrap().unwrap();
     assert_eq!((left.stats(), left.spec()), (left_stats, specs));

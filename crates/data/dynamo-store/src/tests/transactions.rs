@@ -38,7 +38,7 @@ fn locked_items_are_not_written_by_others_until_the_commit() {
     }
     write(&partition, &put(r#"{"pk":{"S":"p"},"sk":{"N":"4"}}"#));
     assert_eq!(partition.get(&key("p", 1)).unwrap(), None);
-    let commit = PartitionEffect::Commit { txn: TXN }.encode();
+    let commit = LoggedPartitionChange::Commit { txn: TXN }.encode();
     assert_eq!(apply(&partition, &commit), ApplyOutcome::Applied);
     assert_eq!(apply(&partition, &commit), ApplyOutcome::Ignored);
     assert_eq!(
@@ -56,7 +56,7 @@ fn an_abort_leaves_everything_as_it_was() {
     let partition = home.base(1);
     let before = dump(&partition).len();
     prepared(&partition, &ops());
-    let abort = PartitionEffect::Abort { txn: TXN }.encode();
+    let abort = LoggedPartitionChange::Abort { txn: TXN }.encode();
     assert_eq!(apply(&partition, &abort), ApplyOutcome::Applied);
     assert_eq!(dump(&partition).len(), before);
     assert_eq!(partition.stats().locks, 0);
@@ -92,7 +92,7 @@ fn indexes_do_not_change_under_a_prepared_transaction() {
     let home = TempStore::open();
     let partition = home.base(1);
     prepared(&partition, &ops());
-    let set = PartitionEffect::SetIndexes {
+    let set = LoggedPartitionChange::SetIndexes {
         global_indexes: Vec::new(),
         ttl_attribute: None,
     };
@@ -107,7 +107,7 @@ fn locks_are_found_again_after_a_restart() {
     home.store.flush().unwrap();
     let TempStore { store, folder } = home;
     drop((store, partition));
-    let store = PartitionStore::open(folder.path()).unwrap();
+    let store = NodePartitionStore::open(folder.path()).unwrap();
     let partition = store.partition(PartitionId(1)).unwrap().unwrap();
     assert!(partition.locks(5_000).unwrap().is_empty());
     let lock = PreparedTransactionLocks {

@@ -218,7 +218,11 @@ fn expired_items_are_found_in_order_and_deleted_if_they_still_are() {
     };
     assert!(evaluate(&partition, &expire(2)).unwrap().effect.is_none());
     let effect = evaluate(&partition, &expire(1)).unwrap().effect.unwrap();
-    assert!(PartitionEffect::decode(&effect).unwrap().is_ttl_deletion());
+    assert!(
+        LoggedPartitionChange::decode(&effect)
+            .unwrap()
+            .is_ttl_deletion()
+    );
     apply(&partition, &effect);
     assert!(partition.expired(now, 10).unwrap().is_empty());
     assert_eq!(partition.get(&key("p", 1)).unwrap(), None);
@@ -232,7 +236,7 @@ fn another_ttl_attribute_is_indexed_from_existing_items() {
         &partition,
         &put(r#"{"pk":{"S":"p"},"sk":{"N":"1"},"exp":{"N":"1"},"until":{"N":"2000000"}}"#),
     );
-    let set = |ttl: Option<&str>| PartitionEffect::SetIndexes {
+    let set = |ttl: Option<&str>| LoggedPartitionChange::SetIndexes {
         global_indexes: Vec::new(),
         ttl_attribute: ttl.map(str::to_owned),
     };

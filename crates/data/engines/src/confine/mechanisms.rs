@@ -8,9 +8,9 @@ use nix::unistd::{AccessFlags, Uid, access, setresuid};
 use serde::{Deserialize, Serialize};
 
 use super::path_policy::SYSTEM;
-use super::{Sandbox, file_rules, system_calls, user_ids};
+use super::{Sandbox, landlock_rules, system_calls, user_ids};
 use crate::guard::EngineGuardProgram;
-use crate::rootfs::{self, InstallLocation};
+use crate::rootfs::{self, EngineHostOrRootfs};
 use crate::version_output::output_of;
 
 /// The versions of Landlock that cover truncation, signals, and Unix sockets with a path.
@@ -52,7 +52,7 @@ impl SandboxMechanisms {
             ..Sandbox::default()
         };
         let mounts = rootfs::enter(
-            &InstallLocation::default().view(&[], &[]),
+            &EngineHostOrRootfs::default().view(&[], &[]),
             None,
             Some(&sandbox),
         )
@@ -66,7 +66,7 @@ impl SandboxMechanisms {
                 && setresuid(last, last, last).is_ok(),
             mounts,
             ipc,
-            landlock: file_rules::try_version(),
+            landlock: landlock_rules::try_version(),
             seccomp: system_calls::filters(false, false)
                 .and_then(|all| system_calls::apply(&all))
                 .is_ok(),

@@ -8,7 +8,7 @@
 //! - The supervisor process (guard) stays outside of Landlock's domain and of the seccomp filter.
 //! - Nothing here knows which engine runs.
 
-mod file_rules;
+mod landlock_rules;
 mod mechanisms;
 mod path_policy;
 mod sandbox;

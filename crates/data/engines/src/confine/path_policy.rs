@@ -157,7 +157,7 @@ fn add_around(path: PathBuf, hidden: &[PathBuf], to: &mut Vec<PathBuf>) -> io::R
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rootfs::InstallLocation;
+    use crate::rootfs::EngineHostOrRootfs;
 
     #[test]
     fn a_data_folder_among_the_programs_stays_hidden() {
@@ -181,7 +181,7 @@ mod tests {
         };
         let home = confinement.node.join("members/db-1");
         let modules = confinement.node.join("modules");
-        let view = InstallLocation::default()
+        let view = EngineHostOrRootfs::default()
             .view(&[&at("bin/postgres")], &[&home, &at("run/1"), &modules]);
         let mut sandbox = confinement
             .sandbox(&home.join("data"), &view, &at("run"))

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use nix::sys::prctl;
 
-use super::{SandboxMechanisms, file_rules, system_calls};
+use super::{SandboxMechanisms, landlock_rules, system_calls};
 
 /// The only devices that an engine opens.
 pub(crate) const DEVICES: [&str; 4] = ["/dev/null", "/dev/zero", "/dev/random", "/dev/urandom"];
@@ -32,7 +32,7 @@ impl Sandbox {
         &self,
     ) -> io::Result<impl FnOnce() -> io::Result<()> + Send + Sync + use<>> {
         let rules = (self.mechanisms.landlock > 0)
-            .then(|| file_rules::of(self))
+            .then(|| landlock_rules::of(self))
             .transpose()?;
         let filters = self
             .mechanisms
@@ -41,7 +41,7 @@ impl Sandbox {
             .transpose()?;
         Ok(move || {
             prctl::set_no_new_privs()?;
-            rules.map_or(Ok(()), file_rules::apply)?;
+            rules.map_or(Ok(()), landlock_rules::apply)?;
             filters.map_or(Ok(()), |filters| system_calls::apply(&filters))
         })
     }

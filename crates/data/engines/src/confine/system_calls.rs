@@ -36,7 +36,7 @@ const REFUSED: &[i64] = &[
     libc::SYS_keyctl,
     libc::SYS_add_key,
     libc::SYS_request_key,
-    // System calls that create symlinks and FIFOs, which `file_rules` forbids too.
+    // System calls that create symlinks and FIFOs, which `landlock_rules` forbids too.
     libc::SYS_symlinkat,
     libc::SYS_mknodat,
     #[cfg(target_arch = "x86_64")]

@@ -10,7 +10,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
 use crate::confine::Sandbox;
-use crate::rootfs::{EngineMountSpec, SecondRootMount};
+use crate::rootfs::{EngineMountSpec, SecondaryRootfsMount};
 
 pub(super) const PROBE: &str = "--probe";
 
@@ -74,7 +74,7 @@ impl EngineGuardArgs {
                 },
                 "--beside" => match &mut parsed.view {
                     Some(view) => {
-                        view.beside = Some(SecondRootMount {
+                        view.beside = Some(SecondaryRootfsMount {
                             root: PathBuf::from(value),
                             at: PathBuf::new(),
                         });
@@ -202,7 +202,7 @@ mod tests {
                 programs: Vec::new(),
                 signals_server: false,
                 is_offline: false,
-                beside: Some(SecondRootMount {
+                beside: Some(SecondaryRootfsMount {
                     root: PathBuf::from("/"),
                     at: PathBuf::from("/d/other"),
                 }),

@@ -156,7 +156,7 @@ pub struct GuardedCommand<'a> {
 
 impl GuardedCommand<'_> {
     /// Starts the supervisor process and its command. Must be called within a tokio runtime.
-    pub async fn spawn(self) -> io::Result<RunningEngineGuard> {
+    pub async fn spawn(self) -> io::Result<EngineSupervisorProcess> {
         self.account.adopt(&self.workdir)?;
         let sockets = socket_base(self.account);
         let sandbox = self
@@ -197,7 +197,7 @@ impl GuardedCommand<'_> {
             .trim()
             .strip_prefix("pid ")
             .and_then(|pid| pid.parse().ok());
-        Ok(RunningEngineGuard {
+        Ok(EngineSupervisorProcess {
             child,
             pipe: EngineGuardPipe(ours),
             engine_pid,
@@ -207,7 +207,7 @@ impl GuardedCommand<'_> {
 
 /// A running supervisor process (guard). Dropping this closes its pipe, which kills the supervised processes.
 #[derive(Debug)]
-pub struct RunningEngineGuard {
+pub struct EngineSupervisorProcess {
     child: Child,
     /// The pipe that carries the node's commands to the engine's supervisor process.
     pub(crate) pipe: EngineGuardPipe,
@@ -215,7 +215,7 @@ pub struct RunningEngineGuard {
     pub(crate) engine_pid: Option<u32>,
 }
 
-impl RunningEngineGuard {
+impl EngineSupervisorProcess {
     /// Splits the handle of an engine's supervisor process into a waiter for its exit, and the command pipe that keeps it alive.
     pub(crate) fn split(self) -> (GuardExitWaiter, EngineGuardPipe) {
         (GuardExitWaiter(self.child), self.pipe)

@@ -43,11 +43,11 @@ impl NodeToGuardMessage {
 
 /// Splits the bytes that an engine's supervisor reads from its pipe into line-based commands.
 #[derive(Debug, Default)]
-pub(super) struct GuardMessageReader {
+pub(super) struct GuardCommandReader {
     pending: Vec<u8>,
 }
 
-impl GuardMessageReader {
+impl GuardCommandReader {
     /// Takes the next bytes; returns the commands that they complete. Invalid lines are dropped.
     pub(super) fn take(&mut self, bytes: &[u8]) -> Vec<NodeToGuardMessage> {
         let mut commands = Vec::new();
@@ -77,7 +77,7 @@ mod tests {
         ];
         let text: String = sent.iter().map(|c| c.to_line()).collect();
         for cut in 0..text.len() {
-            let mut reader = GuardMessageReader::default();
+            let mut reader = GuardCommandReader::default();
             let mut read = reader.take(&text.as_bytes()[..cut]);
             read.extend(reader.take(&text.as_bytes()[cut..]));
             assert_eq!(read, sent);
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn nonsense_is_dropped() {
-        let mut reader = GuardMessageReader::default();
+        let mut reader = GuardCommandReader::default();
         assert_eq!(
             reader.take(b"lease soon\nsignal KILLALL\n\xff\nkill now\n\n"),
             []

@@ -22,7 +22,7 @@ mod spawn;
 
 pub(crate) use client::EngineGuardPipe;
 pub use client::{
-    EngineGuardProgram, GuardedCommand, GuardedEngineExit, RunningEngineGuard, Signal,
+    EngineGuardProgram, EngineSupervisorProcess, GuardedCommand, GuardedEngineExit, Signal,
 };
 pub use run::main;
 

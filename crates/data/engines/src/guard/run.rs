@@ -18,7 +18,7 @@ use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFl
 use nix::unistd::{Gid, Pid, Uid, setgroups, setresgid, setresuid, setsid};
 
 use super::args::{EngineGuardArgs, PROBE};
-use super::commands::{GuardMessageReader, NodeToGuardMessage};
+use super::commands::{GuardCommandReader, NodeToGuardMessage};
 use super::process_tree::{self, ProcessExit};
 use super::spawn::spawn_engine;
 use super::{EXIT_KILLED, EXIT_LEASE_LAPSED, EXIT_LOCKED, EXIT_NODE_GONE, EXIT_NOT_STARTED};
@@ -115,7 +115,7 @@ struct EngineGuardState {
     lease_ns: Option<u64>,
     is_frozen: bool,
     cgroup_kill: Option<OwnedFd>,
-    reader: GuardMessageReader,
+    reader: GuardCommandReader,
     _lock: Option<File>,
 }
 
@@ -178,7 +178,7 @@ impl EngineGuardState {
             lease_ns: args.lease_ns,
             is_frozen: false,
             cgroup_kill,
-            reader: GuardMessageReader::default(),
+            reader: GuardCommandReader::default(),
             _lock: lock,
         };
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{EngineLogKind, LogFolder, OpenLogFile};
+use super::{EngineLogKind, LogFileReadHandle, LogFolder};
 use crate::EngineError;
 
 const LINES_MAX: usize = 10_000;
@@ -65,7 +65,7 @@ impl LogFolder {
     }
 }
 
-impl OpenLogFile {
+impl LogFileReadHandle {
     fn excerpt(&self, after: (u64, u64)) -> Result<LogExportChunk, EngineError> {
         let size = self.stretches().last().map_or(0, |part| part.to);
         let known = Some(after.1).filter(|at| after.0 == self.identity() && *at <= size);
@@ -107,7 +107,7 @@ mod tests {
         let mut file = tempfile::tempfile().unwrap();
         let other = file.try_clone().unwrap();
         let read = |after| {
-            OpenLogFile::new(other.try_clone().unwrap(), None)
+            LogFileReadHandle::new(other.try_clone().unwrap(), None)
                 .unwrap()
                 .excerpt(after)
                 .unwrap()

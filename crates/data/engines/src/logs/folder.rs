@@ -9,7 +9,7 @@ use nix::fcntl::{OFlag, open, openat};
 use nix::sys::stat::Mode;
 
 use super::hour_index::LogHourIndex;
-use super::open_log::OpenLogFile;
+use super::log_file_reader::LogFileReadHandle;
 use super::trim::bound;
 use crate::error::EngineError;
 use crate::os_account::EngineOsAccount;
@@ -90,13 +90,13 @@ impl LogFolder {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn open(&self, log: EngineLogKind) -> Result<Option<OpenLogFile>, EngineError> {
-        let opened = || -> io::Result<Option<OpenLogFile>> {
+    pub fn open(&self, log: EngineLogKind) -> Result<Option<LogFileReadHandle>, EngineError> {
+        let opened = || -> io::Result<Option<LogFileReadHandle>> {
             let Some(file) = self.open_file(log.file_name(), OFlag::O_RDONLY)? else {
                 return Ok(None);
             };
             let hours = (log == EngineLogKind::Postgres).then(|| self.hours());
-            OpenLogFile::new(file, hours.transpose()?).map(Some)
+            LogFileReadHandle::new(file, hours.transpose()?).map(Some)
         };
         opened().map_err(self.failed("read", log.file_name()))
     }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 
-use super::open_log::{RdsLogFileRange, written_ms};
+use super::log_file_reader::{RdsLogFileRange, written_ms};
 use super::trim::{cut, first};
 
 const HOUR_MS: u64 = 3_600_000;

@@ -11,12 +11,12 @@
 mod export;
 mod folder;
 mod hour_index;
-mod open_log;
+mod log_file_reader;
 mod portion;
 mod trim;
 
 pub use export::LogExportChunk;
 pub use folder::{EngineLogKind, LogFolder};
-pub use open_log::{OpenLogFile, RdsLogFileRange};
+pub use log_file_reader::{LogFileReadHandle, RdsLogFileRange};
 pub use portion::LogPortion;
 pub(crate) use trim::bound;

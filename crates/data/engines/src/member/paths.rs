@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   ROOT/member.json      what this folder is (see `marker`)
-//!   ROOT/flushed, …       what the node has seen of the data (see `observations`)
+//!   ROOT/flushed, …       what the node has seen of the data (see `data_health_files`)
 //!   ROOT/guard.lock       held by the guard that serves it
 //!   ROOT/data/            PGDATA
 //!   ROOT/data.copying/    a base backup that has not finished

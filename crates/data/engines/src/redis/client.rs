@@ -31,11 +31,11 @@ pub struct RedisClient {
 
 enum RedisConnector {
     Plain(Box<Client>),
-    Tls(Box<RedisClientTlsSettings>),
+    Tls(Box<RedisTlsConnectionSettings>),
 }
 
 /// Connection settings for a TLS-only server, verified against the region's CA.
-struct RedisClientTlsSettings {
+struct RedisTlsConnectionSettings {
     at: SocketAddr,
     login: RedisConnectionInfo,
     connector: TlsConnector,
@@ -71,7 +71,7 @@ impl RedisClient {
             let address = ConnectionAddr::Tcp(at.ip().to_string(), at.port());
             return RedisClient::plain(address, account, password);
         };
-        let tls = RedisClientTlsSettings {
+        let tls = RedisTlsConnectionSettings {
             at,
             login: login(account, password),
             connector: connector(ca_pem).map_err(|e| EngineError::Unexpected {
@@ -366,7 +366,7 @@ impl RedisClient {
     }
 }
 
-impl RedisClientTlsSettings {
+impl RedisTlsConnectionSettings {
     async fn connect(
         &self,
         config: AsyncConnectionConfig,

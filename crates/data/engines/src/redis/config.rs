@@ -52,12 +52,12 @@ pub struct RedisConfig {
     /// Redis settings from the parameter group and the node type, as name and value. A name may repeat.
     pub parameters: Vec<(String, String)>,
     /// Optional features: a proxy in front, an append-only file, a module.
-    pub extras: RedisOptionalFeatures,
+    pub extras: RedisFeatureConfig,
 }
 
 /// A Redis server's optional features: a proxy in front, an append-only file, a module.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RedisOptionalFeatures {
+pub struct RedisFeatureConfig {
     /// Whether our proxy (the front) listens on the server's port. The server itself then has only its Unix socket.
     pub is_fronted: bool,
     /// When the server fsyncs its append-only file; none if it keeps no such file.
@@ -258,7 +258,7 @@ mod tests {
             hides_config: false,
             inner_password: String::from("inner"),
             parameters: Vec::new(),
-            extras: RedisOptionalFeatures::default(),
+            extras: RedisFeatureConfig::default(),
         };
         change(&mut config);
         config.render(&paths)

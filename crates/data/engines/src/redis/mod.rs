@@ -24,7 +24,7 @@ pub use client::RedisClient;
 pub use cluster_commands::{ReplicaPromotionMode, SetSlotState};
 pub use cluster_nodes::{RedisClusterNode, RedisClusterNodeId, SLOTS};
 pub use config::{
-    AofSyncPolicy, RedisClusterSettings, RedisConfig, RedisOptionalFeatures, RedisTlsMode,
+    AofSyncPolicy, RedisClusterSettings, RedisConfig, RedisFeatureConfig, RedisTlsMode,
 };
 pub use info::{ConnectedReplica, RedisServerInfo, ReplicaLinkStatus};
 pub use memory::RedisMemoryUsage;

@@ -47,7 +47,7 @@ pub struct EngineMountSpec {
     /// Whether the sandboxed process may open no connection. It can still accept some.
     pub is_offline: bool,
     /// A second engine's root file system that the process also sees, as `pg_upgrade` needs.
-    pub(crate) beside: Option<SecondRootMount>,
+    pub(crate) beside: Option<SecondaryRootfsMount>,
 }
 
 impl EngineMountSpec {
@@ -55,7 +55,7 @@ impl EngineMountSpec {
     /// both share one.
     pub fn with(mut self, other: EngineMountSpec, at: &Path) -> EngineMountSpec {
         self.programs.extend(other.programs);
-        self.beside = (self.root != other.root).then(|| SecondRootMount {
+        self.beside = (self.root != other.root).then(|| SecondaryRootfsMount {
             root: other.root,
             at: at.to_path_buf(),
         });
@@ -69,7 +69,7 @@ impl EngineMountSpec {
 
 /// A second root file system mounted at a folder, so that executables from two engines' container images can work together.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SecondRootMount {
+pub(crate) struct SecondaryRootfsMount {
     /// The folder of the second root file system; `/` for the host's.
     pub(crate) root: PathBuf,
     /// The mount point: an empty host folder that is visible to the process.

@@ -20,12 +20,12 @@ fn names_in(folder: &Path) -> Vec<OsString> {
 
 /// Where an engine is installed: on the host, or in an engine root (an unpacked image). Program paths are relative to that root.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct InstallLocation(Option<EngineRootfs>);
+pub struct EngineHostOrRootfs(Option<EngineRootfs>);
 
-impl InstallLocation {
+impl EngineHostOrRootfs {
     /// The location of an engine installation that is inside the unpacked container image `root`.
-    pub fn within(root: &EngineRootfs) -> InstallLocation {
-        InstallLocation(Some(root.clone()))
+    pub fn within(root: &EngineRootfs) -> EngineHostOrRootfs {
+        EngineHostOrRootfs(Some(root.clone()))
     }
 
     /// The unpacked root file system that contains the installation; none if it is on the host.

@@ -29,6 +29,6 @@ mod version_store;
 
 pub use engine_root::EngineRootfs;
 pub use enter::EngineMountSpec;
-pub(crate) use enter::{SecondRootMount, enter};
-pub use install_location::InstallLocation;
+pub(crate) use enter::{SecondaryRootfsMount, enter};
+pub use install_location::EngineHostOrRootfs;
 pub use version_store::{AddedEngineVersion, EngineVersionStore, StagedRootfs};

@@ -39,7 +39,7 @@ pub struct AddedEngineVersion {
 }
 
 #[derive(Serialize, Deserialize)]
-struct EngineVersionFile {
+struct AddedEngineVersionFile {
     format: u32,
     #[serde(flatten)]
     added: AddedEngineVersion,
@@ -80,7 +80,7 @@ impl EngineVersionStore {
                 bytes => bytes.map_err(read(&path))?,
             };
             let entry = serde_json::from_slice(&bytes).map_err(io::Error::other);
-            let entry: EngineVersionFile = entry.map_err(read(&path))?;
+            let entry: AddedEngineVersionFile = entry.map_err(read(&path))?;
             if entry.format != FORMAT {
                 let why = format!(
                     "it has format {}, but this program reads format {FORMAT}",
@@ -108,7 +108,7 @@ impl EngineVersionStore {
             durable_files::sync_below(folder)
                 .map_err(EngineError::io(format!("sync {}", folder.display())))?;
         }
-        let entry = EngineVersionFile {
+        let entry = AddedEngineVersionFile {
             format: FORMAT,
             added: engine.clone(),
         };

@@ -7,12 +7,14 @@
 //! twice.
 
 mod config;
+mod monitored_primaries;
 mod server;
-mod watch;
 
 pub use config::{SentinelConfig, sentinel_id};
+pub use monitored_primaries::{
+    SentinelMonitorSettings, SentinelPrimaryStatus, SentinelReplicaStatus,
+};
 pub use server::{RunningSentinel, SentinelEventSubscription, SentinelServer};
-pub use watch::{SentinelMonitorSettings, SentinelPrimaryStatus, SentinelReplicaStatus};
 
 /// The account of clients that ask where primaries and replicas are.
 pub const CLIENT_ACCOUNT: &str = "client";

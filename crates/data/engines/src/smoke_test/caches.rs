@@ -99,7 +99,7 @@ impl SmokeTestEnvironment {
             hides_config: true,
             inner_password: password.to_owned(),
             parameters: Vec::new(),
-            extras: crate::redis::RedisOptionalFeatures::default(),
+            extras: crate::redis::RedisFeatureConfig::default(),
         };
         let accounts = RedisAclUsers {
             blocked: Vec::new(),

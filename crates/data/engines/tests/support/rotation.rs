@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_engines::{ChecksumComparison, ChecksumCursor, TableChecksumPass};
+use quorate_engines::{ChecksumComparison, TableChecksumCursor, TableChecksumPass};
 
 pub(crate) fn in_an_hour() -> Instant {
     Instant::now() + Duration::from_secs(3_600)
@@ -10,7 +10,7 @@ pub(crate) fn in_an_hour() -> Instant {
 
 /// Checksums all tables, in passes that each have time for only one checksum query.
 pub(crate) async fn rotation(
-    take: impl AsyncFn(Option<ChecksumCursor>) -> TableChecksumPass,
+    take: impl AsyncFn(Option<TableChecksumCursor>) -> TableChecksumPass,
 ) -> Vec<TableChecksumPass> {
     let mut runs = vec![take(None).await];
     while let Some(next) = runs.last().unwrap().next.clone() {

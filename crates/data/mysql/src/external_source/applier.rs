@@ -13,11 +13,11 @@ use super::binlog_stream::SourceBinlogStream;
 use super::commit_batching::read_ahead;
 use super::settings_tables::{ExternalSourceSettings, commit_if, halted, note, quoted, reached};
 use super::stop_reason::ExternalReplicationStopReason;
-use super::translate::{ApplierStep, BinlogTranslator};
+use super::translate::{BinlogTranslator, TranslatedBinlogEvent};
 use super::versioned_rows::VersionedRowConverter;
 use crate::admin::unlimited_session;
 use crate::bootstrap_accounts::master_privileges;
-use crate::error::mysql_error;
+use crate::error_conversion::mysql_error;
 use crate::flavour::Flavour;
 use crate::read_only::UNLOGGED;
 use crate::replication::client_tls;
@@ -213,7 +213,7 @@ impl BinlogApplier {
             }
             for step in steps {
                 match step {
-                    ApplierStep::Begin => {
+                    TranslatedBinlogEvent::Begin => {
                         while age_s() < order.delay_s {
                             order
                                 .commit(&mut session, &format!("behind = {}", age_s()))
@@ -221,28 +221,33 @@ impl BinlogApplier {
                             tokio::time::sleep(POLL_EVERY).await;
                         }
                     }
-                    ApplierStep::Run(sql) if packet.is_some_and(|most| sql.len() + 1 >= most) => {
+                    TranslatedBinlogEvent::Run(sql)
+                        if packet.is_some_and(|most| sql.len() + 1 >= most) =>
+                    {
                         return Err(ExternalReplicationStopReason::too_large());
                     }
-                    ApplierStep::Run(sql) => {
+                    TranslatedBinlogEvent::Run(sql) => {
                         let sql = row_ends.convert(&mut session, sql).await?;
                         session.query_drop(sql).await?;
                     }
-                    ApplierStep::RunFailing(sql, code) => match session.query_drop(sql).await {
+                    TranslatedBinlogEvent::RunFailing(sql, code) => match session
+                        .query_drop(sql)
+                        .await
+                    {
                         Err(Error::Server(error)) if error.code == code => {}
                         Err(other) => return Err(other.into()),
                         Ok(()) => {
                             return Err(ExternalReplicationStopReason::unexpected_success(code));
                         }
                     },
-                    ApplierStep::Nontransactional => {}
-                    ApplierStep::Doubt(sql) => {
+                    TranslatedBinlogEvent::Nontransactional => {}
+                    TranslatedBinlogEvent::Doubt(sql) => {
                         order
                             .commit(&mut session, &format!("in_doubt = {}", note(&sql)))
                             .await?;
                         is_in_doubt = true;
                     }
-                    ApplierStep::Commit(place) => {
+                    TranslatedBinlogEvent::Commit(place) => {
                         let changes = reached(&place, age_s()) + ", skip_one = 0, in_doubt = NULL";
                         if std::mem::take(&mut is_in_doubt) {
                             // The statement has committed implicitly, so record the progress even if a user has stopped
@@ -254,7 +259,7 @@ impl BinlogApplier {
                         }
                     }
                     // Recording an unchanged position is cheap: a no-op update writes no binlog.
-                    ApplierStep::Idle(place) => {
+                    TranslatedBinlogEvent::Idle(place) => {
                         order.commit(&mut session, &reached(&place, 0)).await?
                     }
                 }

@@ -5,7 +5,7 @@ use futures_util::FutureExt;
 
 use super::binlog_stream::SourceBinlogStream;
 use super::stop_reason::ExternalReplicationStopReason;
-use super::translate::{ApplierStep, BinlogTranslator};
+use super::translate::{BinlogTranslator, TranslatedBinlogEvent};
 
 const BYTES_MAX: usize = 128 << 10;
 
@@ -13,8 +13,8 @@ const BYTES_MAX: usize = 128 << 10;
 pub(super) fn read_ahead(
     log: &mut SourceBinlogStream,
     translator: &mut BinlogTranslator,
-    mut steps: Vec<ApplierStep>,
-) -> Result<Vec<ApplierStep>, ExternalReplicationStopReason> {
+    mut steps: Vec<TranslatedBinlogEvent>,
+) -> Result<Vec<TranslatedBinlogEvent>, ExternalReplicationStopReason> {
     let mut bytes = 0;
     while bytes < BYTES_MAX
         && let Some(event) = log.next().now_or_never().transpose()?
@@ -27,13 +27,13 @@ pub(super) fn read_ahead(
 
 /// Merges consecutive row-only transactions by dropping the commits between them. Other transactions may commit or roll back
 /// implicitly, and stay separate.
-fn merge(steps: Vec<ApplierStep>) -> Vec<ApplierStep> {
+fn merge(steps: Vec<TranslatedBinlogEvent>) -> Vec<TranslatedBinlogEvent> {
     let mut merged = Vec::new();
     let mut follows_rows = false;
     let mut transaction = Vec::new();
     for step in steps {
         transaction.push(step);
-        if matches!(transaction.last(), Some(ApplierStep::Commit(_))) {
+        if matches!(transaction.last(), Some(TranslatedBinlogEvent::Commit(_))) {
             let is_rows = has_only_rows(&transaction);
             if follows_rows && is_rows {
                 merged.pop();
@@ -46,23 +46,22 @@ fn merge(steps: Vec<ApplierStep>) -> Vec<ApplierStep> {
     merged
 }
 
-fn has_only_rows(transaction: &[ApplierStep]) -> bool {
-    let is_rows =
-        |step: &ApplierStep| matches!(step, ApplierStep::Run(sql) if sql.starts_with(b"BINLOG "));
-    matches!(transaction, [ApplierStep::Begin, body @ .., ApplierStep::Commit(_)] if body.iter().all(is_rows))
+fn has_only_rows(transaction: &[TranslatedBinlogEvent]) -> bool {
+    let is_rows = |step: &TranslatedBinlogEvent| matches!(step, TranslatedBinlogEvent::Run(sql) if sql.starts_with(b"BINLOG "));
+    matches!(transaction, [TranslatedBinlogEvent::Begin, body @ .., TranslatedBinlogEvent::Commit(_)] if body.iter().all(is_rows))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn steps(letters: &str) -> Vec<ApplierStep> {
+    fn steps(letters: &str) -> Vec<TranslatedBinlogEvent> {
         let step = |letter| match letter {
-            '(' => ApplierStep::Begin,
-            ')' => ApplierStep::Commit(Default::default()),
-            'r' => ApplierStep::Run("BINLOG ''".into()),
-            'n' => ApplierStep::Nontransactional,
-            _ => ApplierStep::Run("ROLLBACK".into()),
+            '(' => TranslatedBinlogEvent::Begin,
+            ')' => TranslatedBinlogEvent::Commit(Default::default()),
+            'r' => TranslatedBinlogEvent::Run("BINLOG ''".into()),
+            'n' => TranslatedBinlogEvent::Nontransactional,
+            _ => TranslatedBinlogEvent::Run("ROLLBACK".into()),
         };
         letters.chars().map(step).collect()
     }

@@ -34,7 +34,7 @@ fn big_endian<'a>(bytes: impl Iterator<Item = &'a u8>) -> u64 {
 }
 
 /// The state of the source's session that a logged statement depends on.
-pub(super) struct SourceSessionState {
+pub(super) struct LoggedStatementContext {
     /// The `SET` statements that recreate its variables.
     pub(super) settings: Vec<String>,
     /// Its account, if the statement refers to the current user.
@@ -48,7 +48,7 @@ pub(super) fn session(
     query: &QueryEvent<'_>,
     second: u32,
     flavour: Flavour,
-) -> Option<SourceSessionState> {
+) -> Option<LoggedStatementContext> {
     const START_ALTER: u64 = 2;
     const COMMIT_ALTER: u64 = 4;
     const ROLLBACK_ALTER: u64 = 8;
@@ -117,7 +117,7 @@ pub(super) fn session(
     let set = set.join(", ");
     // The servers parse `timestamp` as a float and truncate it, so append a quarter of a microsecond to preserve the last digit.
     settings.push(format!("SET {set}, timestamp = {second}.{micros:06}25"));
-    Some(SourceSessionState {
+    Some(LoggedStatementContext {
         settings,
         invoker,
         is_uncommitted: phase & (START_ALTER | ROLLBACK_ALTER) != 0,

@@ -58,7 +58,7 @@ const DEFINITIONS: &str = "user global_priv db tables_priv columns_priv procs_pr
     role_edges default_roles proc";
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum ApplierStep {
+pub(super) enum TranslatedBinlogEvent {
     /// A transaction from the external source's binlog begins.
     Begin,
     Run(Vec<u8>),
@@ -94,7 +94,7 @@ pub(super) struct BinlogTranslator {
     left_out: Vec<u64>,
     rows: Vec<u8>,
     last_rows_at: usize,
-    steps: Vec<ApplierStep>,
+    steps: Vec<TranslatedBinlogEvent>,
 }
 
 impl BinlogTranslator {
@@ -125,7 +125,7 @@ impl BinlogTranslator {
     pub(super) fn take(
         &mut self,
         event: &Event,
-    ) -> Result<Vec<ApplierStep>, ExternalReplicationStopReason> {
+    ) -> Result<Vec<TranslatedBinlogEvent>, ExternalReplicationStopReason> {
         check_sum(event)?;
         let header = event.header();
         let fields = EventFieldCursor(event.data());
@@ -135,7 +135,7 @@ impl BinlogTranslator {
         match header.event_type_raw() {
             kind::HEARTBEAT => self
                 .steps
-                .extend((!self.is_begun).then(|| ApplierStep::Idle(self.place.clone()))),
+                .extend((!self.is_begun).then(|| TranslatedBinlogEvent::Idle(self.place.clone()))),
             kind::ROTATE => whole(self.rotate(event))?,
             kind::FORMAT => self.describe(event),
             kind::TAGGED_GTID if self.place.gtids.is_some() => {
@@ -166,7 +166,7 @@ impl BinlogTranslator {
     }
 
     fn run(&mut self, sql: impl Into<Vec<u8>>) {
-        self.steps.push(ApplierStep::Run(sql.into()));
+        self.steps.push(TranslatedBinlogEvent::Run(sql.into()));
     }
 
     fn rotate(&mut self, event: &Event) -> Option<()> {
@@ -219,7 +219,7 @@ impl BinlogTranslator {
             _ => {}
         }
         self.is_begun = true;
-        self.steps.push(ApplierStep::Begin);
+        self.steps.push(TranslatedBinlogEvent::Begin);
         Some(())
     }
 
@@ -231,7 +231,8 @@ impl BinlogTranslator {
         }
         self.forget_transaction();
         self.skips = false;
-        self.steps.push(ApplierStep::Commit(self.place.clone()));
+        self.steps
+            .push(TranslatedBinlogEvent::Commit(self.place.clone()));
     }
 
     fn forget_transaction(&mut self) {
@@ -252,7 +253,7 @@ impl BinlogTranslator {
         if sql == b"BEGIN" || begins(sql, &["XA START"]) {
             (self.is_begun, self.is_open) = (true, true);
         } else if sql == b"COMMIT" {
-            self.steps.push(ApplierStep::Nontransactional);
+            self.steps.push(TranslatedBinlogEvent::Nontransactional);
             self.is_open = false;
         } else if sql == b"ROLLBACK" {
             self.run(sql);
@@ -293,7 +294,8 @@ impl BinlogTranslator {
         }
         // A DDL statement commits implicitly. Check the text too, because `CREATE TABLE … SELECT` is logged inside a transaction.
         if !self.is_open || begins(sql, &["CREATE TABLE", "CREATE OR REPLACE TABLE"]) {
-            self.steps.push(ApplierStep::Doubt(first_words(query)));
+            self.steps
+                .push(TranslatedBinlogEvent::Doubt(first_words(query)));
         }
         if !query.schema_raw().is_empty() && header.flags_raw() & NEEDS_NO_DATABASE == 0 {
             self.run("SET character_set_client = utf8mb4");
@@ -313,8 +315,10 @@ impl BinlogTranslator {
             None => vec![sql.to_vec()],
         };
         if let code @ 1.. = query.error_code() {
-            self.steps
-                .push(ApplierStep::RunFailing(statements.remove(0), code));
+            self.steps.push(TranslatedBinlogEvent::RunFailing(
+                statements.remove(0),
+                code,
+            ));
         }
         statements.into_iter().for_each(|sql| self.run(sql));
         if !self.is_open {

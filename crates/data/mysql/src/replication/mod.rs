@@ -15,4 +15,4 @@ pub use follower::{
 pub(crate) use follower::{last_received, set_delay, text};
 pub(crate) use mysql::client_tls;
 pub(crate) use mysql::{executed_by, transactions};
-pub use stop_point::{StopPointOutcome, StopPointRequest};
+pub use stop_point::{ReplicateUntilRequest, StopPointOutcome};

@@ -14,7 +14,7 @@ use super::cascade_deletes::pass_cascade;
 use super::follower::{APPLYING, FollowerError, FollowerSourceSettings, FollowerStatus, text};
 use crate::REPLICATION_USER;
 use crate::admin::literal;
-use crate::error::mysql_error;
+use crate::error_conversion::mysql_error;
 use crate::running_server::RunningMysql;
 use crate::semi_sync::NO_SUCH_THREAD;
 use crate::server::uuid;

@@ -142,18 +142,18 @@ impl fmt::Display for StopPointOutcome {
 
 /// A request to run to a stop point, until the node has ended it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StopPointRequest {
+pub struct ReplicateUntilRequest {
     turn: u64,
     has_begun: bool,
     point: StopPoint,
 }
 
-impl StopPointRequest {
+impl ReplicateUntilRequest {
     /// The open request on this server, if any.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-    pub async fn read(server: &RunningMysql) -> Result<Option<StopPointRequest>, EngineError> {
+    pub async fn read(server: &RunningMysql) -> Result<Option<ReplicateUntilRequest>, EngineError> {
         let query = format!(
             "SELECT CAST(turn AS CHAR) AS turn, CAST(has_begun AS CHAR) AS has_begun, file, \
              CAST(position AS CHAR) AS position, gtid FROM {TABLE} WHERE {IS_OPEN}"
@@ -170,7 +170,7 @@ impl StopPointRequest {
             .or(text(&rows, "gtid").map(StopPoint::Gtid));
         Ok(number("turn")
             .zip(point)
-            .map(|(turn, point)| StopPointRequest {
+            .map(|(turn, point)| ReplicateUntilRequest {
                 turn,
                 has_begun: number("has_begun") == Some(1),
                 point,

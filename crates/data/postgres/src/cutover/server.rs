@@ -2,8 +2,8 @@
 
 use async_trait::async_trait;
 use quorate_engines::{
-    BlueGreenReplicationSettings, CutoverLogPosition, CutoverOperations, CutoverSequenceValue,
-    CutoverTable, EngineError, PendingTableChecksum, WalPosition,
+    BlueGreenReplicationSettings, BlueSideTable, CutoverLogPosition, CutoverOperations,
+    CutoverSequenceValue, EngineError, PendingTableChecksum, WalPosition,
 };
 
 use super::session::{CutoverSession, DOING, texts};
@@ -99,26 +99,26 @@ impl CutoverOperations for RunningPostgres {
         Ok(is_closed && texts(&admin, &end).await?.is_empty())
     }
 
-    async fn tables(&self) -> Result<Vec<CutoverTable>, EngineError> {
+    async fn tables(&self) -> Result<Vec<BlueSideTable>, EngineError> {
         tables::list(self).await
     }
 
     async fn hold_writes(
         &self,
-        table: &CutoverTable,
+        table: &BlueSideTable,
     ) -> Result<Option<Box<dyn Send>>, EngineError> {
         tables::hold_writes(self, table).await
     }
 
-    async fn snapshot(&self, table: &CutoverTable) -> Result<PendingTableChecksum, EngineError> {
+    async fn snapshot(&self, table: &BlueSideTable) -> Result<PendingTableChecksum, EngineError> {
         tables::snapshot(self, table).await
     }
 
-    async fn refresh(&self, view: &CutoverTable) -> Result<(), EngineError> {
+    async fn refresh(&self, view: &BlueSideTable) -> Result<(), EngineError> {
         tables::refresh(self, view).await
     }
 
-    async fn refreshed_views(&self) -> Result<Vec<CutoverTable>, EngineError> {
+    async fn refreshed_views(&self) -> Result<Vec<BlueSideTable>, EngineError> {
         tables::refreshed_views(self).await
     }
 

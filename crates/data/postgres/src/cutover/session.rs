@@ -5,8 +5,8 @@ use quorate_engines::EngineError;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Row};
 
-use crate::admin::CommitWaitMode;
-use crate::error::sql_error;
+use crate::admin_connection::CommitWaitMode;
+use crate::error_conversion::sql_error;
 use crate::{ADMIN_DATABASE, RunningPostgres};
 
 pub(super) const DOING: &str = "replicate between blue and green";

@@ -2,14 +2,14 @@
 
 use futures_util::future::try_join_all;
 use quorate_engines::{
-    CutoverSequenceValue, CutoverTable, CutoverTableKind, EngineError, PendingTableChecksum,
+    BlueSideTable, CutoverSequenceValue, CutoverTableKind, EngineError, PendingTableChecksum,
 };
 use tokio_postgres::error::SqlState;
 
 use super::session::{CutoverSession, DOING, RELATIONS, databases, query_each_database};
 use crate::RunningPostgres;
 use crate::bootstrap_roles::literal;
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::table_checksums::SESSION;
 
 fn view_kind(is_populated: bool) -> CutoverTableKind {
@@ -22,7 +22,7 @@ fn view_kind(is_populated: bool) -> CutoverTableKind {
 
 /// Lists the users' tables. Materialized views come last, in the order of their creation: one may read another. So
 /// those without data come after the others.
-pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<CutoverTable>, EngineError> {
+pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<BlueSideTable>, EngineError> {
     let sql = format!(
         "SELECT c.oid::regclass::text, ARRAY(SELECT quote_ident(attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum),
             coalesce(pg_table_size(c.oid), 0), relkind = 'm', relispopulated
@@ -34,7 +34,7 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<CutoverTable>, 
             .await?
             .rows(&sql, &[])
             .await?;
-        tables.extend(rows.iter().map(|row| CutoverTable {
+        tables.extend(rows.iter().map(|row| BlueSideTable {
             database: database.clone(),
             name: row.get(0),
             columns: row.get(1),
@@ -53,7 +53,7 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<CutoverTable>, 
 /// check, and our short `deadlock_timeout` cancels a blocking autovacuum.
 pub(super) async fn hold_writes(
     server: &RunningPostgres,
-    table: &CutoverTable,
+    table: &BlueSideTable,
 ) -> Result<Option<Box<dyn Send>>, EngineError> {
     let session = CutoverSession::open(server, &table.database).await?;
     let lock = format!(
@@ -77,7 +77,7 @@ pub(super) async fn hold_writes(
 
 pub(super) async fn snapshot(
     server: &RunningPostgres,
-    table: &CutoverTable,
+    table: &BlueSideTable,
 ) -> Result<PendingTableChecksum, EngineError> {
     let session = CutoverSession::open(server, &table.database).await?;
     let name = &table.name;
@@ -108,7 +108,7 @@ pub(super) async fn snapshot(
 /// as the view's owner.
 pub(super) async fn refresh(
     server: &RunningPostgres,
-    view: &CutoverTable,
+    view: &BlueSideTable,
 ) -> Result<(), EngineError> {
     let session = CutoverSession::open(server, &view.database).await?;
     let data = if view.kind == CutoverTableKind::UnpopulatedView {
@@ -123,7 +123,7 @@ pub(super) async fn refresh(
 /// session's counts arrive when it ends, at the latest.
 pub(super) async fn refreshed_views(
     server: &RunningPostgres,
-) -> Result<Vec<CutoverTable>, EngineError> {
+) -> Result<Vec<BlueSideTable>, EngineError> {
     let sql = format!(
         "SELECT c.oid::regclass::text, concat((relfilenode, pg_stat_get_tuples_inserted(c.oid), pg_stat_get_tuples_deleted(c.oid),
             CASE WHEN NOT current_setting('track_counts')::bool THEN random() END)), relispopulated
@@ -135,7 +135,7 @@ pub(super) async fn refreshed_views(
         for row in rows {
             let (name, version): (String, String) = (row.get(0), row.get(1));
             if known.insert((database.clone(), name.clone()), version.clone()) != Some(version) {
-                views.push(CutoverTable {
+                views.push(BlueSideTable {
                     database: database.clone(),
                     name,
                     columns: Vec::new(),

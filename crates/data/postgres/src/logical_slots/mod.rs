@@ -8,14 +8,14 @@
 //!   ends, those rows still exist.
 //! - A logical slot is recreated only if its WAL, files and catalog rows are all available. Otherwise it is reported as lost.
 
-mod files;
 mod recorder;
-mod retention;
+mod required_files;
 mod retention_slots;
 mod saved_slots;
+mod standby_wal_retention;
 mod takeover;
 
-pub(crate) use files::{any_logical_slot, remove_log_hold, remove_stale_slots};
 pub use recorder::SlotRecorder;
-pub use retention::StandbyWalRetention;
+pub(crate) use required_files::{any_logical_slot, remove_log_hold, remove_stale_slots};
+pub use standby_wal_retention::StandbySlotWalRetention;
 pub use takeover::{LostSlot, SlotTakeover, SlotTakeoverOutcome};

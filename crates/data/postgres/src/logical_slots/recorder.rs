@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use quorate_engines::EngineError;
 use tokio_postgres::{Client, Row};
 
-use super::files::{first_snapshot, mappings_from};
+use super::required_files::{first_snapshot, mappings_from};
 use super::retention_slots::{LOG_HOLD, Xid, held_catalog, hold_catalog, hold_log, logs_logically};
-use super::saved_slots::{SavedLogicalSlot, SavedLogicalSlots, SlotFailoverState, copies};
+use super::saved_slots::{LogicalSlotCopy, SavedLogicalSlot, SavedLogicalSlots, copies};
 use crate::running_server::RunningPostgres;
 use crate::status_queries::{ask, get, position};
 
@@ -213,7 +213,7 @@ async fn list(admin: &Client) -> Result<Vec<SavedLogicalSlot>, EngineError> {
 fn slot_of(row: &Row) -> Result<SavedLogicalSlot, EngineError> {
     let is_lost: bool = get(row, 6)?;
     let copy = match (get(row, 2)?, position(row, 3)?, position(row, 4)?) {
-        (Some(catalog_xmin), Some(restart), Some(confirmed)) if !is_lost => Ok(SlotFailoverState {
+        (Some(catalog_xmin), Some(restart), Some(confirmed)) if !is_lost => Ok(LogicalSlotCopy {
             database: get(row, 1)?,
             catalog_xmin: Xid(catalog_xmin),
             restart,

@@ -24,12 +24,12 @@ pub(super) struct SavedLogicalSlots {
 pub(super) struct SavedLogicalSlot {
     pub(super) name: String,
     /// The data for recreating the slot, or why it cannot survive a failover.
-    pub(super) copy: Result<SlotFailoverState, String>,
+    pub(super) copy: Result<LogicalSlotCopy, String>,
 }
 
 /// A slot's positions and files, from which another server can create it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct SlotFailoverState {
+pub(super) struct LogicalSlotCopy {
     /// The OID of the logical slot's database.
     pub(super) database: u32,
     pub(super) catalog_xmin: Xid,
@@ -52,7 +52,7 @@ pub(super) struct DecodingSnapshotFile {
 }
 
 /// The saved state of those logical slots that can survive a failover.
-pub(super) fn copies(slots: &[SavedLogicalSlot]) -> impl Iterator<Item = &SlotFailoverState> {
+pub(super) fn copies(slots: &[SavedLogicalSlot]) -> impl Iterator<Item = &LogicalSlotCopy> {
     slots.iter().filter_map(|slot| slot.copy.as_ref().ok())
 }
 

@@ -5,11 +5,11 @@ use std::io;
 use quorate_engines::{EngineError, durable_files};
 use tokio_postgres::Client;
 
-use super::files::{mappings_from, missing_segments, slot_folder, snapshots};
+use super::required_files::{mappings_from, missing_segments, slot_folder, snapshots};
 use super::retention_slots::{CATALOG_HOLD, Xid, hold_catalog, hold_log, logs_logically};
-use super::saved_slots::{SavedLogicalSlots, SlotFailoverState};
+use super::saved_slots::{LogicalSlotCopy, SavedLogicalSlots};
 use crate::bootstrap_roles::run;
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::running_server::RunningPostgres;
 use crate::status_queries::{ask, drop_slot, get, position, server_state};
 
@@ -136,7 +136,7 @@ async fn restore(
     server: &RunningPostgres,
     admin: &Client,
     name: &str,
-    copy: &SlotFailoverState,
+    copy: &LogicalSlotCopy,
 ) -> Result<Option<&'static str>, EngineError> {
     const DATABASE: &str = "SELECT FROM pg_database WHERE oid = $1 AND datconnlimit <> -2";
     let paths = server.paths();

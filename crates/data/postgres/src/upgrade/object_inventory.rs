@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use quorate_engines::{EngineError, ObjectInventory};
 
-use crate::admin::CommitWaitMode;
-use crate::error::sql_error;
+use crate::admin_connection::CommitWaitMode;
+use crate::error_conversion::sql_error;
 use crate::running_server::RunningPostgres;
 use crate::table_checksums::SESSION;
 

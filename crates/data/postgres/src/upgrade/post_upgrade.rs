@@ -4,9 +4,9 @@ use quorate_engines::EngineError;
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
-use crate::admin::CommitWaitMode;
+use crate::admin_connection::CommitWaitMode;
 use crate::bootstrap_roles::{grant_predefined, literal, run};
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::installations::PostgresVersion;
 use crate::running_server::RunningPostgres;
 use crate::{ADMIN_DATABASE, REPLICATION_ROLE, locales};

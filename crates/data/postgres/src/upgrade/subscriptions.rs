@@ -3,9 +3,9 @@
 
 use quorate_engines::EngineError;
 
-use crate::admin::CommitWaitMode;
+use crate::admin_connection::CommitWaitMode;
 use crate::bootstrap_roles::run;
-use crate::error::sql_error;
+use crate::error_conversion::sql_error;
 use crate::running_server::RunningPostgres;
 
 const DOING: &str = "carry the subscriptions over";

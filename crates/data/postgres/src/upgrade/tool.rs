@@ -15,13 +15,13 @@ use super::failure_reason;
 use super::object_inventory::{confirm_census, take_census};
 use super::old_programs::OldVersionBinaries;
 use super::subscriptions::{KEPT_SINCE, SubscriptionRestoreSql};
-use crate::admin::CommitWaitMode;
+use crate::admin_connection::CommitWaitMode;
 use crate::bootstrap_roles::{identifier, run};
 use crate::config::{PRELOAD, PostgresConfig};
-use crate::error::sql_error;
-use crate::preload_modules::PreloadModulePaths;
+use crate::error_conversion::sql_error;
+use crate::preload_module_build::PreloadModulePaths;
 use crate::running_server::RunningPostgres;
-use crate::server::{PostgresEnvironment, PostgresServer};
+use crate::server::{PostgresNodeContext, PostgresServer};
 use crate::tools::PostgresTools;
 use crate::{ADMIN_ROLE, locales};
 
@@ -35,8 +35,8 @@ const LOGIN_TRIGGERS_SINCE: u32 = 17;
 /// The major version upgrade of one PostgreSQL server's data.
 #[derive(Debug, Clone)]
 pub struct PostgresUpgrade {
-    old: PostgresEnvironment,
-    new: PostgresEnvironment,
+    old: PostgresNodeContext,
+    new: PostgresNodeContext,
     paths: MemberPaths,
     place: MemberPaths,
     built_in: &'static str,
@@ -47,8 +47,8 @@ impl PostgresUpgrade {
     /// [`MemberPaths::prepare_upgrade`].
     #[must_use]
     pub fn new(
-        old: PostgresEnvironment,
-        new: PostgresEnvironment,
+        old: PostgresNodeContext,
+        new: PostgresNodeContext,
         paths: MemberPaths,
         place: MemberPaths,
     ) -> PostgresUpgrade {
@@ -326,7 +326,7 @@ async fn add_to_catalog(
 }
 
 async fn start_privately(
-    host: &PostgresEnvironment,
+    host: &PostgresNodeContext,
     paths: &MemberPaths,
     config: PostgresConfig,
 ) -> Result<RunningPostgres, EngineError> {

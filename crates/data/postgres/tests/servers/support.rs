@@ -9,7 +9,7 @@ use quorate_engines::guard::EngineGuardProgram;
 use quorate_engines::token_logins::TokenLoginMode;
 use quorate_engines::{CgroupLimits, EngineOsAccount, MemberPaths};
 use quorate_postgres::{
-    PostgresConfig, PostgresEnvironment, PostgresInitialRoles, PostgresInstall, PostgresServer,
+    PostgresConfig, PostgresInitialRoles, PostgresInstall, PostgresNodeContext, PostgresServer,
     PostgresTools, RunningPostgres, UpstreamSettings, bootstrap, create_slot, find_postgres,
 };
 
@@ -24,7 +24,7 @@ pub(crate) const DATABASE: &str = "orders";
 /// The shared test fixture, with a PostgreSQL installation.
 pub(crate) struct PostgresFixture {
     shared: bed::ServerFixture,
-    pub(crate) host: PostgresEnvironment,
+    pub(crate) host: PostgresNodeContext,
 }
 
 /// One server's folder and configuration in a test fixture.
@@ -51,7 +51,7 @@ impl PostgresFixture {
     pub(crate) fn new() -> PostgresFixture {
         let shared = bed::ServerFixture::new();
         PostgresFixture {
-            host: PostgresEnvironment {
+            host: PostgresNodeContext {
                 install: install(),
                 account: EngineOsAccount::resolve(None).unwrap(),
                 guard: EngineGuardProgram::new(harness(), ["guard".into()]),

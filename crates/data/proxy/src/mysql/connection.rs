@@ -10,15 +10,15 @@ use mysql_common::constants::{CapabilityFlags, StatusFlags};
 use super::account_fingerprint::AccountFingerprint;
 use super::login::{NATIVE, SHA2, UTF8MB4, flags_of, options, scramble};
 use super::packet::{EOF, NULL, OK, com, error_in, is_eof, put, put_command, put_error, read};
+use super::prepared_statements::MysqlServerStatements;
 use super::response::{ExpectedPacket, MysqlResponseTracker};
-use super::statements::MysqlServerStatements;
 use super::variables::{CHARACTER_SET, MysqlSessionVariables};
 use crate::buffered_connection::{BufferedConnection, LOGIN_BYTES_MAX, MESSAGE_BYTES_MAX};
+use crate::client_login_verification::ServerLoginOutcome;
 use crate::client_registry::ConnectedClient;
 use crate::field_cursor::{FieldCursor, text};
 use crate::pool::{PoolKey, PooledConnection};
 use crate::proxy_state::{ProtocolServerConnection, ProxyState};
-use crate::server_login::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// MySQL's status flags that describe the session, and not its last statement. 0x8000 is MariaDB's `ANSI_QUOTES`.
@@ -52,7 +52,7 @@ const OF_LOGIN: [&str; 14] = [
 
 /// The part of a login's outcome that lasts for the client's session.
 #[derive(Clone)]
-pub(crate) struct MysqlLoginResult {
+pub(crate) struct MysqlLoginSessionState {
     pub(super) status: StatusFlags,
     pub(super) variables: MysqlSessionVariables,
     /// The SQL that restores the login's role. A procedure can change the role, and a connection reset does not undo that.
@@ -65,7 +65,7 @@ pub(crate) struct MysqlConnection {
     pub(super) thread_id: u32,
     pub(super) is_mariadb: bool,
     pub(super) status: StatusFlags,
-    welcome: Arc<ServerLoginOutcome<MysqlLoginResult>>,
+    welcome: Arc<ServerLoginOutcome<MysqlLoginSessionState>>,
     /// Whether the server has said that stored code has left state in the session.
     pub(super) has_session_state: bool,
     /// Whether the server reports such state.
@@ -205,7 +205,7 @@ impl MysqlConnection {
         self.welcome = Arc::new(ServerLoginOutcome {
             began: self.welcome.began,
             account_digest: account.finish().as_ref().to_vec(),
-            greeting: MysqlLoginResult {
+            greeting: MysqlLoginSessionState {
                 status: self.status,
                 variables,
                 set_role,
@@ -252,9 +252,9 @@ impl Drop for MysqlConnection {
 
 impl ProtocolServerConnection for MysqlConnection {
     type Cache = ();
-    type Greeting = MysqlLoginResult;
+    type Greeting = MysqlLoginSessionState;
 
-    fn welcome(&self) -> &Arc<ServerLoginOutcome<MysqlLoginResult>> {
+    fn welcome(&self) -> &Arc<ServerLoginOutcome<MysqlLoginSessionState>> {
         &self.welcome
     }
 
@@ -319,7 +319,7 @@ impl ProtocolServerConnection for MysqlConnection {
             welcome: Arc::new(ServerLoginOutcome {
                 began,
                 account_digest: Vec::new(),
-                greeting: MysqlLoginResult {
+                greeting: MysqlLoginSessionState {
                     status: StatusFlags::empty(),
                     variables: MysqlSessionVariables::new(),
                     set_role: Vec::new(),

@@ -2,7 +2,7 @@
 
 use bytes::BytesMut;
 
-use super::command::MysqlClientCommand;
+use super::command_execution::MysqlClientCommand;
 use super::packet::com;
 use crate::config::WireProtocol;
 use crate::lexer::{END, Lexer, SingleFunctionQuery};

@@ -9,20 +9,20 @@ use tokio::time::{sleep, timeout};
 
 use super::MysqlConnection;
 use super::account_fingerprint::AccountFingerprint;
-use super::command::{BorrowedMysqlConnection, MysqlClientCommand};
-use super::connection::MysqlLoginResult;
+use super::command_execution::{BorrowedMysqlConnection, MysqlClientCommand};
+use super::connection::MysqlLoginSessionState;
 use super::diagnostics::{DiagnosticsReply, StatementDiagnostics};
 use super::login::{MysqlHandshake, MysqlLoginRequest};
 use super::packet::{com, put, put_error, put_ok, take};
+use super::prepared_statements::MysqlClientStatements;
 use super::session_transfer::{database_of, lacks_last_value};
-use super::statements::MysqlClientStatements;
 use super::variables::MysqlSessionVariables;
 use crate::buffered_connection::{BufferedConnection, MESSAGE_BYTES_MAX};
+use crate::client_login_verification::ServerLoginOutcome;
 use crate::client_registry::ConnectedClient;
 use crate::field_cursor::{FieldCursor, text};
 use crate::pool::{PoolKey, ServerDrainStatus};
 use crate::proxy_state::{LOGIN_WITHIN, ProtocolServerConnection, ProxyState};
-use crate::server_login::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// How long a client keeps its connection for a statement that reads its diagnostics. Only the commonest of those work on another
@@ -38,7 +38,7 @@ pub(super) struct MysqlSession<'a> {
     pub(super) peer: &'a mut BufferedConnection,
     /// The client's login, with its current database.
     pub(super) login: Arc<PoolKey>,
-    pub(super) welcome: Arc<ServerLoginOutcome<MysqlLoginResult>>,
+    pub(super) welcome: Arc<ServerLoginOutcome<MysqlLoginSessionState>>,
     /// The account as the client's last connection has shown it.
     pub(super) account: AccountFingerprint,
     pub(super) diagnostics: StatementDiagnostics,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::command::BorrowedMysqlConnection;
+use super::command_execution::BorrowedMysqlConnection;
 use super::query_effects::MysqlQueryEffects;
 use super::serve::MysqlSession;
 use super::variables::OF_PARSING;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::command::MysqlClientCommand;
+use super::command_execution::MysqlClientCommand;
 use super::login::MysqlLoginRequest;
 use super::packet::{ERR, error_in, put, take};
+use super::prepared_statements::{MysqlClientStatements, MysqlPreparedStatement};
 use super::query_effects::MysqlQueryEffects;
 use super::response::{ExpectedPacket, MysqlResponseTracker};
-use super::statements::{MysqlClientStatements, MysqlPreparedStatement};
 use crate::buffered_connection::BufferedConnection;
 
 fn with_one_parameter() -> MysqlClientStatements {

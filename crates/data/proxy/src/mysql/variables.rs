@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mysql_common::constants::StatusFlags;
 
 use super::MysqlConnection;
-use super::connection::{ASK_FOR_REPORTS, MysqlLoginResult};
+use super::connection::{ASK_FOR_REPORTS, MysqlLoginSessionState};
 use super::packet::{com, put_command};
 use crate::field_cursor::text;
 use crate::session_error::Result;
@@ -72,7 +72,7 @@ impl MysqlConnection {
     /// Resets a server connection's session state from its last client, and sets that of the next client.
     pub(super) async fn restore(
         &mut self,
-        login: &MysqlLoginResult,
+        login: &MysqlLoginSessionState,
         variables: &MysqlSessionVariables,
         set_role: Option<&[u8]>,
         status: StatusFlags,

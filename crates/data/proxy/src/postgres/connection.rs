@@ -14,13 +14,13 @@ use super::message::{
 };
 use super::scram::ScramKeyCache;
 use super::session::ServerSessionState;
-use super::session_report::{ASK_FOR_REPORTS, SessionStateReport};
+use super::session_state_report::{ASK_FOR_REPORTS, SessionStateReport};
 use crate::buffered_connection::BufferedConnection;
+use crate::client_login_verification::ServerLoginOutcome;
 use crate::client_registry::ConnectedClient;
 use crate::field_cursor::{FieldCursor, text};
 use crate::pool::{PoolKey, PooledConnection};
 use crate::proxy_state::{ProtocolServerConnection, ProxyState};
-use crate::server_login::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// Gives the digest of `module/session_reports.c` in `data/postgres`, or nothing if the server lacks the module.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::message::columns;
-use super::session_transfer::{PostgresSessionSettings, UNSET};
+use super::session_state_sql::{PostgresSessionSettings, UNSET};
 use crate::field_cursor::text;
 use crate::pool::PoolKey;
 use crate::session_error::{Result, SessionError};

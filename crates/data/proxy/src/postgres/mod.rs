@@ -5,13 +5,13 @@ mod login;
 mod login_defaults;
 mod message;
 mod query_effects;
-mod requests;
-mod responses;
+mod request_forwarding;
+mod response_relay;
 mod scram;
 mod serve;
 mod session;
-mod session_report;
-mod session_transfer;
+mod session_state_report;
+mod session_state_sql;
 mod statements;
 #[cfg(test)]
 mod tests;

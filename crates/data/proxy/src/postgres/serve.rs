@@ -18,10 +18,10 @@ use super::session::{
     next_request,
 };
 use crate::buffered_connection::{BACKLOG_BYTES, BufferedConnection, MESSAGE_BYTES_MAX};
+use crate::client_login_verification::ServerLoginOutcome;
 use crate::client_registry::ConnectedClient;
 use crate::pool::{ConnectionLease, PoolKey, ServerDrainStatus};
 use crate::proxy_state::{LOGIN_WITHIN, ProtocolServerConnection, ProxyState};
-use crate::server_login::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// While a server drains, a pinned session gets this long to unpin. Many pins are short, such as the held cursor of Django's

@@ -10,8 +10,8 @@ use bytes::{Buf, BytesMut};
 use lru::LruCache;
 
 use super::message::{peek, put};
-use super::session_report::SessionStateReport;
-use super::session_transfer::{
+use super::session_state_report::SessionStateReport;
+use super::session_state_sql::{
     APPLICATION_NAME, INSPECTION, PostgresSessionSettings, custom_names, discard, restoration,
 };
 use super::statements::{PostgresClientStatements, PostgresPreparedStatement, StatementNameDigest};

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use ring::digest;
 
 use super::query_effects::PostgresQueryEffects;
-use super::session_transfer::PostgresSessionSettings;
+use super::session_state_sql::PostgresSessionSettings;
 use crate::field_cursor::FieldCursor;
 use crate::session_error::{Result, SessionError};
 

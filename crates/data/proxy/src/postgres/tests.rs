@@ -12,7 +12,7 @@ use super::session::{
     AttachedPostgresSession, BorrowedConnectionProtocolState, PostgresSession, ServerSessionState,
     SessionPhase,
 };
-use super::session_report::SessionStateReport;
+use super::session_state_report::SessionStateReport;
 use super::statements::result_columns;
 use crate::buffered_connection::IoBuffers;
 use crate::field_cursor::{FieldCursor, text};

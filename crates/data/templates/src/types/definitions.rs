@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::aws_schemas::{FACTS, ResourceSchema};
-use super::property_rules::PropertyRule;
+use super::property_rules::PropertyUpdateRules;
 use crate::error::{Result, bail};
 use crate::evaluate::REF;
 use crate::json_values::{fields, text};
@@ -21,7 +21,7 @@ const FILES: [&str; 5] = [
     include_str!("others.toml"),
 ];
 
-static TYPES: LazyLock<BTreeMap<String, ResourceTypeDefinition>> = LazyLock::new(|| {
+static TYPES: LazyLock<BTreeMap<String, ResourceLifecycleDefinition>> = LazyLock::new(|| {
     let rows: BTreeMap<String, toml::Table> =
         toml::from_str(&FILES.concat()).expect("a test reads the tables");
     let types = rows
@@ -43,7 +43,7 @@ static TYPES: LazyLock<BTreeMap<String, ResourceTypeDefinition>> = LazyLock::new
             whole.extend(row);
             (
                 kind.clone(),
-                ResourceTypeDefinition {
+                ResourceLifecycleDefinition {
                     kind: kind.clone(),
                     ..whole.try_into().expect("a test reads the tables")
                 },
@@ -55,7 +55,7 @@ static TYPES: LazyLock<BTreeMap<String, ResourceTypeDefinition>> = LazyLock::new
 /// How one CloudFormation resource type is created, read, changed and deleted.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct ResourceTypeDefinition {
+pub struct ResourceLifecycleDefinition {
     #[serde(skip)]
     pub(super) kind: String,
     /// botocore's name of the resource type's API.
@@ -69,7 +69,7 @@ pub struct ResourceTypeDefinition {
     /// Maps the path of a template property to the name of its API setting, where the two differ.
     pub(super) rename: BTreeMap<String, String>,
     /// The facts about single settings, by their names in the API.
-    pub(super) rules: BTreeMap<String, PropertyRule>,
+    pub(super) rules: BTreeMap<String, PropertyUpdateRules>,
     /// The property that names a resource in an import, if that is not `name`.
     identifier: Option<String>,
     /// Settings such as `ApplyImmediately` that only qualify other API calls. Changing one triggers no call.
@@ -154,16 +154,20 @@ pub(super) struct DedicatedCallSetting {
     pub(super) is_optional: bool,
 }
 
-impl ResourceTypeDefinition {
+impl ResourceLifecycleDefinition {
     /// Looks up a resource type by its CloudFormation name. None if it is not supported.
     #[must_use]
-    pub fn named(kind: &str) -> Option<&'static ResourceTypeDefinition> {
+    pub fn named(kind: &str) -> Option<&'static ResourceLifecycleDefinition> {
         TYPES.get(kind)
     }
 
     #[cfg(test)]
-    pub(crate) fn all_properties()
-    -> impl Iterator<Item = (&'static ResourceTypeDefinition, &'static BTreeSet<String>)> {
+    pub(crate) fn all_properties() -> impl Iterator<
+        Item = (
+            &'static ResourceLifecycleDefinition,
+            &'static BTreeSet<String>,
+        ),
+    > {
         TYPES.values().map(|own| (own, &own.schema().properties))
     }
 

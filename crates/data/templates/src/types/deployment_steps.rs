@@ -1,11 +1,11 @@
 //! Plans the next API call that brings a resource's applied settings nearer to the wanted ones. A rollback just makes the old
 //! settings the wanted ones.
 
-use quorate_wire::client::texts;
+use quorate_wire::in_process_client::texts;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::definitions::{ApiCallDefinition, DedicatedCallSetting, ResourceTypeDefinition};
+use super::definitions::{ApiCallDefinition, DedicatedCallSetting, ResourceLifecycleDefinition};
 use super::dynamodb_tables;
 use super::request::{ResourceApiRequest, StackResourceIdentifiers, fill};
 use crate::error::{Result, bail};
@@ -13,7 +13,7 @@ use crate::json_values::{differing, fields, is_off, is_same, items, set, take, t
 
 /// One step of creating or changing a CloudFormation resource: an API call, and the resource's applied settings after it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct DeploymentStep {
+pub struct ResourceApiCallStep {
     /// The API request to send; none if the resource's settings change without a call.
     pub request: Option<ResourceApiRequest>,
     /// All of the resource's applied settings after this API call has succeeded.
@@ -22,9 +22,9 @@ pub struct DeploymentStep {
     pub is_optional: bool,
 }
 
-impl DeploymentStep {
-    pub(super) fn new(request: Option<ResourceApiRequest>, applied: Value) -> DeploymentStep {
-        DeploymentStep {
+impl ResourceApiCallStep {
+    pub(super) fn new(request: Option<ResourceApiRequest>, applied: Value) -> ResourceApiCallStep {
+        ResourceApiCallStep {
             request,
             applied,
             is_optional: false,
@@ -118,14 +118,18 @@ impl DedicatedCallSetting {
     }
 }
 
-impl ResourceTypeDefinition {
+impl ResourceLifecycleDefinition {
     pub(super) fn all_parts(&self) -> impl DoubleEndedIterator<Item = &DedicatedCallSetting> {
         self.parts.iter().chain(&self.tags)
     }
 
     /// Plans the API call that creates the resource. It applies the settings that the create call has parameters for.
     #[must_use]
-    pub fn creation(&self, identity: &StackResourceIdentifiers, wanted: &Value) -> DeploymentStep {
+    pub fn creation(
+        &self,
+        identity: &StackResourceIdentifiers,
+        wanted: &Value,
+    ) -> ResourceApiCallStep {
         let mut applied = json!({});
         let call = self.create.iter().find(|call| {
             call.when
@@ -146,7 +150,7 @@ impl ResourceTypeDefinition {
             }
             request
         });
-        DeploymentStep::new(request, applied)
+        ResourceApiCallStep::new(request, applied)
     }
 
     /// The next API call towards a resource's wanted settings; none once all are applied. Calls that lose data are left out until
@@ -157,9 +161,9 @@ impl ResourceTypeDefinition {
         applied: &Value,
         wanted: &Value,
         is_final: bool,
-    ) -> Result<Option<DeploymentStep>> {
+    ) -> Result<Option<ResourceApiCallStep>> {
         let step = |part: &DedicatedCallSetting, call: Option<&ApiCallDefinition>, item, is_set| {
-            DeploymentStep {
+            ResourceApiCallStep {
                 request: call.map(|call| {
                     self.request(call, identity, if is_set { wanted } else { applied }, item)
                 }),
@@ -207,7 +211,7 @@ impl ResourceTypeDefinition {
         identity: &StackResourceIdentifiers,
         applied: &Value,
         wanted: &Value,
-    ) -> Result<Option<DeploymentStep>> {
+    ) -> Result<Option<ResourceApiCallStep>> {
         for part in self
             .all_parts()
             .filter(|part| !self.waits(&part.setting, applied, wanted))
@@ -239,7 +243,7 @@ impl ResourceTypeDefinition {
                         Some(_) => (call, &unconfirmed),
                         None => (call, new),
                     };
-                    return Ok(Some(DeploymentStep {
+                    return Ok(Some(ResourceApiCallStep {
                         request: call.map(|call| self.request(call, identity, wanted, new)),
                         applied: part.changed(applied, outcome, true),
                         is_optional: part.is_optional,
@@ -261,12 +265,12 @@ impl ResourceTypeDefinition {
         identity: &StackResourceIdentifiers,
         applied: &Value,
         wanted: &Value,
-    ) -> Result<Option<DeploymentStep>> {
+    ) -> Result<Option<ResourceApiCallStep>> {
         let has_own_steps = |name: &str| {
             self.all_parts().any(|part| part.setting == name)
                 || (self.api == "dynamodb" && dynamodb_tables::SETTINGS.contains(&name))
         };
-        let mut step = DeploymentStep::new(None, applied.clone());
+        let mut step = ResourceApiCallStep::new(None, applied.clone());
         for name in differing(applied, wanted)
             .filter(|name| !has_own_steps(name) && !self.waits(name, applied, wanted))
         {

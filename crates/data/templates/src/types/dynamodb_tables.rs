@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::deployment_steps::DeploymentStep;
+use super::deployment_steps::ResourceApiCallStep;
 use super::request::{ResourceApiRequest, StackResourceIdentifiers};
 use crate::error::{Result, bail};
 use crate::json_values::{
@@ -283,7 +283,7 @@ pub(super) fn next_step(
     applied: &Value,
     wanted: &Value,
     is_final: bool,
-) -> Result<Option<DeploymentStep>> {
+) -> Result<Option<ResourceApiCallStep>> {
     if let Some(key) = retyped_key(
         items(&applied[INDEXES]).iter().chain([applied]),
         applied,
@@ -301,7 +301,7 @@ pub(super) fn next_step(
     };
     Ok(input.map(|mut input| {
         input["TableName"] = json!(identity.name);
-        DeploymentStep::new(
+        ResourceApiCallStep::new(
             Some(ResourceApiRequest {
                 api: "dynamodb".into(),
                 operation: "UpdateTable".into(),

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_wire::client::{at, texts};
+use quorate_wire::in_process_client::{at, texts};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::definitions::ResourceTypeDefinition;
-use super::property_rules::{PropertyEqualityRule, PropertyRule, is_secret};
+use super::definitions::ResourceLifecycleDefinition;
+use super::property_rules::{PropertyEqualityRule, PropertyUpdateRules, is_secret};
 use super::request::{ResourceApiRequest, StackResourceIdentifiers};
 use crate::json_values::{fields, is_off, is_same, items, merge, set, text};
 
@@ -15,7 +15,7 @@ const PENDING: &str = "PendingModifiedValues";
 
 /// A service's answers about a resource.
 #[derive(Debug, Clone, Default)]
-pub struct LiveResourceDescription {
+pub struct DescribeResourceResponses {
     /// The resource's description.
     pub description: Value,
     /// The answers of further calls, by the setting that they show.
@@ -36,17 +36,17 @@ pub struct PropertyDrift {
 /// A resource's comparable properties, as its stack has them and as they are.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the type's comment names the fields")]
-pub struct DriftComparison {
+pub struct ResourceDriftReport {
     pub expected: Value,
     pub actual: Value,
     pub differences: Vec<PropertyDrift>,
 }
 
-impl LiveResourceDescription {
+impl DescribeResourceResponses {
     /// A resource of which only the description was read.
     #[must_use]
-    pub fn described(description: Value) -> LiveResourceDescription {
-        LiveResourceDescription {
+    pub fn described(description: Value) -> DescribeResourceResponses {
+        DescribeResourceResponses {
             description,
             answers: BTreeMap::new(),
         }
@@ -54,7 +54,7 @@ impl LiveResourceDescription {
 
     /// Counts the changes that wait for the maintenance window as made.
     #[must_use]
-    pub fn with_pending_changes(mut self) -> LiveResourceDescription {
+    pub fn with_pending_changes(mut self) -> DescribeResourceResponses {
         let pending = self.pending().clone();
         merge(&mut self.description, &pending);
         self
@@ -66,7 +66,7 @@ impl LiveResourceDescription {
     }
 }
 
-impl ResourceTypeDefinition {
+impl ResourceLifecycleDefinition {
     /// The further calls that show a resource's settings, each with its setting.
     #[must_use]
     pub fn further_readings(
@@ -74,7 +74,7 @@ impl ResourceTypeDefinition {
         identity: &StackResourceIdentifiers,
         settings: &Value,
     ) -> Vec<(String, ResourceApiRequest)> {
-        let reading = |(name, rule): (&String, &PropertyRule)| {
+        let reading = |(name, rule): (&String, &PropertyUpdateRules)| {
             let request = self.request(rule.read.as_ref()?, identity, settings, &Value::Null);
             Some((name.clone(), request))
         };
@@ -86,7 +86,7 @@ impl ResourceTypeDefinition {
         &self,
         name: &str,
         like: &Value,
-        live: &LiveResourceDescription,
+        live: &DescribeResourceResponses,
     ) -> Option<Value> {
         let rule = self.rule(name);
         if rule.is_opaque || is_secret(name) || self.passive.contains(name) {
@@ -151,7 +151,7 @@ impl ResourceTypeDefinition {
 
     /// Whether a resource that can still be described is deleted, or waits for that.
     #[must_use]
-    pub fn is_deleted(&self, live: &LiveResourceDescription) -> bool {
+    pub fn is_deleted(&self, live: &DescribeResourceResponses) -> bool {
         let description = &live.description;
         self.lingers
             && (description["KeyState"] == "PendingDeletion"
@@ -163,7 +163,7 @@ impl ResourceTypeDefinition {
         &self,
         name: &str,
         value: &Value,
-        live: &LiveResourceDescription,
+        live: &DescribeResourceResponses,
     ) -> Option<bool> {
         let actual = self.live_value(name, value, live)?;
         Some(differences(self.rule(name), name, value, &actual).is_empty())
@@ -175,7 +175,7 @@ impl ResourceTypeDefinition {
         &self,
         before: &Value,
         after: &Value,
-        live: &LiveResourceDescription,
+        live: &DescribeResourceResponses,
     ) -> bool {
         let changed = crate::json_values::differing(before, after);
         let known = Vec::from_iter(changed.filter_map(|name| self.has(name, &after[name], live)));
@@ -184,7 +184,11 @@ impl ResourceTypeDefinition {
 
     /// Compares a resource with the settings that its stack gave it, and with those whose absence the stack enforces.
     #[must_use]
-    pub fn compare(&self, settings: &Value, live: &LiveResourceDescription) -> DriftComparison {
+    pub fn compare(
+        &self,
+        settings: &Value,
+        live: &DescribeResourceResponses,
+    ) -> ResourceDriftReport {
         let enforced = self.all_parts().filter(|part| part.unset.is_some());
         let enforced = (enforced.map(|part| part.setting.as_str()))
             .chain(["GlobalSecondaryIndexes"])
@@ -194,7 +198,7 @@ impl ResourceTypeDefinition {
         let names = fields(settings)
             .map(|(name, _)| name.as_str())
             .chain(enforced);
-        let mut comparison = DriftComparison {
+        let mut comparison = ResourceDriftReport {
             expected: json!({}),
             actual: json!({}),
             differences: Vec::new(),
@@ -261,7 +265,7 @@ fn project(like: &Value, nodes: &[&Value], key: Option<&str>) -> Option<Value> {
     }
 }
 
-fn is_same_scalar(rule: &PropertyRule, expected: &Value, actual: &Value) -> bool {
+fn is_same_scalar(rule: &PropertyUpdateRules, expected: &Value, actual: &Value) -> bool {
     let (wanted, live) = (text(expected), text(actual));
     if rule.equality == PropertyEqualityRule::Version {
         return format!("{live}.").starts_with(&format!("{}.", wanted.trim_end_matches(".x")));
@@ -273,7 +277,7 @@ fn is_same_scalar(rule: &PropertyRule, expected: &Value, actual: &Value) -> bool
 }
 
 fn differences(
-    rule: &PropertyRule,
+    rule: &PropertyUpdateRules,
     path: &str,
     expected: &Value,
     actual: &Value,

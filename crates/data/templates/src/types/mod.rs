@@ -16,9 +16,9 @@ mod tests;
 mod update_baseline;
 
 pub use aws_schemas::coerce;
-pub use definitions::ResourceTypeDefinition;
-pub use deployment_steps::DeploymentStep;
-pub use live_settings::{DriftComparison, LiveResourceDescription, PropertyDrift};
+pub use definitions::ResourceLifecycleDefinition;
+pub use deployment_steps::ResourceApiCallStep;
+pub use live_settings::{DescribeResourceResponses, PropertyDrift, ResourceDriftReport};
 pub use property_rules::is_secret;
 pub use request::{ResourceApiRequest, StackResourceIdentifiers};
-pub use update_baseline::{RollbackTarget, SettingValues, applies_immediately};
+pub use update_baseline::{RollbackSettingValues, RollbackTarget, applies_immediately};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::definitions::ResourceTypeDefinition;
+use super::definitions::ResourceLifecycleDefinition;
 use super::dynamodb_tables;
 use crate::error::{Result, bail};
 use crate::json_values::{children_mut, fields, items, merge, set, take, text};
@@ -12,7 +12,7 @@ use crate::json_values::{children_mut, fields, items, merge, set, take, text};
 /// Maximum items in a resource's list property. Each item may take an API call, and planning each call compares all items.
 const ITEMS_MAX: usize = 500;
 
-impl ResourceTypeDefinition {
+impl ResourceLifecycleDefinition {
     /// Converts a resource's template properties to its settings, which use the API's names. Adds its stack's tags.
     pub fn settings(
         &self,

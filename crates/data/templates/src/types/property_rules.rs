@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use quorate_wire::client::texts;
+use quorate_wire::in_process_client::texts;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::definitions::{ApiCallDefinition, ResourceTypeDefinition};
+use super::definitions::{ApiCallDefinition, ResourceLifecycleDefinition};
 use super::dynamodb_tables;
 use crate::change_set::DeployedResource;
 use crate::json_values::{differing, is_off, is_same, is_true, items, text};
@@ -61,7 +61,7 @@ pub(super) enum PropertyEqualityRule {
 /// The facts about one setting, beyond the API's parameter of its name.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct PropertyRule {
+pub(super) struct PropertyUpdateRules {
     /// Without it, the properties that AWS's schema calls create-only replace the resource.
     replaces: Option<ReplacementRule>,
     pub(super) equality: PropertyEqualityRule,
@@ -93,7 +93,7 @@ pub(super) struct PropertyRule {
     pub(super) is_origin: bool,
 }
 
-impl PropertyRule {
+impl PropertyUpdateRules {
     pub(super) fn is_equal(&self, a: &Value, b: &Value) -> bool {
         let sorted = |list| {
             let mut all = Vec::from_iter(items(list).iter().map(text));
@@ -110,9 +110,9 @@ impl PropertyRule {
     }
 }
 
-impl ResourceTypeDefinition {
-    pub(super) fn rule(&self, setting: &str) -> &PropertyRule {
-        static PLAIN: LazyLock<PropertyRule> = LazyLock::new(PropertyRule::default);
+impl ResourceLifecycleDefinition {
+    pub(super) fn rule(&self, setting: &str) -> &PropertyUpdateRules {
+        static PLAIN: LazyLock<PropertyUpdateRules> = LazyLock::new(PropertyUpdateRules::default);
         self.rules.get(setting).unwrap_or(&PLAIN)
     }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::aws_schemas::FACTS;
-use super::definitions::{ApiCallDefinition, ResourceTypeDefinition};
+use super::definitions::{ApiCallDefinition, ResourceLifecycleDefinition};
 use crate::json_values::{fields, merge, set, take};
 
 /// The identifiers of a CloudFormation stack's resource in API calls: name, id and ARN.
@@ -31,7 +31,7 @@ pub struct ResourceApiRequest {
     pub input: Value,
 }
 
-impl ResourceTypeDefinition {
+impl ResourceLifecycleDefinition {
     pub(super) fn parameters(&self, call: &ApiCallDefinition) -> &'static BTreeSet<String> {
         &FACTS.operations[&format!("{}:{}", call.api.as_ref().unwrap_or(&self.api), call.call)]
     }

@@ -5,16 +5,17 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{
-    LiveResourceDescription, ResourceTypeDefinition, SettingValues, StackResourceIdentifiers,
+    DescribeResourceResponses, ResourceLifecycleDefinition, RollbackSettingValues,
+    StackResourceIdentifiers,
 };
 
-fn of(kind: &str) -> &'static ResourceTypeDefinition {
-    ResourceTypeDefinition::named(&format!("AWS::{kind}")).unwrap()
+fn of(kind: &str) -> &'static ResourceLifecycleDefinition {
+    ResourceLifecycleDefinition::named(&format!("AWS::{kind}")).unwrap()
 }
 
 /// The inputs of all calls from one state of the settings to another.
 fn calls(
-    own: &ResourceTypeDefinition,
+    own: &ResourceLifecycleDefinition,
     mut applied: Value,
     wanted: &Value,
     is_final: bool,
@@ -141,7 +142,7 @@ fn a_rollback_keeps_an_upgrade_with_its_parameter_group_and_puts_back_the_rest()
     let former = own.read_before_update(
         &mut stable.clone(),
         &wanted,
-        LiveResourceDescription::described(live),
+        DescribeResourceResponses::described(live),
     );
     let target = own.rollback_target(&wanted, &stable, &former);
     assert_eq!(
@@ -164,9 +165,9 @@ fn a_rollback_keeps_an_upgrade_with_its_parameter_group_and_puts_back_the_rest()
 fn a_change_counts_as_made_only_if_the_resource_shows_it() {
     let own = of("RDS::DBInstance");
     let live =
-        |class: &str| LiveResourceDescription::described(json!({ "DBInstanceClass": class }));
+        |class: &str| DescribeResourceResponses::described(json!({ "DBInstanceClass": class }));
     let [before, after] = ["small", "large"].map(|class| json!({ "DBInstanceClass": class }));
-    let former = SettingValues::from([("DBInstanceClass".into(), json!("small"))]);
+    let former = RollbackSettingValues::from([("DBInstanceClass".into(), json!("small"))]);
     for (class, is_made) in [("small", false), ("large", true)] {
         assert_eq!(own.has_change(&before, &after, &live(class)), is_made);
         assert_eq!(
@@ -210,7 +211,7 @@ fn a_rollback_takes_a_serverless_caches_first_user_group_away() {
         of("ElastiCache::ServerlessCache"),
         json!({ "UserGroupId": "new" }),
     );
-    let target = own.rollback_target(&applied, &json!({}), &SettingValues::new());
+    let target = own.rollback_target(&applied, &json!({}), &RollbackSettingValues::new());
     assert_eq!(
         calls(own, applied, &target.wanted, false)[0]["ModifyServerlessCache"]["RemoveUserGroup"],
         true
@@ -221,7 +222,7 @@ fn a_rollback_takes_a_serverless_caches_first_user_group_away() {
 fn a_change_that_took_effect_at_once_is_undone_at_once() {
     let (own, applied) = (of("RDS::DBInstance"), json!({ "DBInstanceClass": "large" }));
     let stable = json!({ "DBInstanceClass": "small", "ApplyImmediately": false });
-    let target = own.rollback_target(&applied, &stable, &SettingValues::new());
+    let target = own.rollback_target(&applied, &stable, &RollbackSettingValues::new());
     assert_eq!(
         calls(own, applied, &target.wanted, false)[0]["ModifyDBInstance"]["ApplyImmediately"],
         true

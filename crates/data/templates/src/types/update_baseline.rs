@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::definitions::ResourceTypeDefinition;
+use super::definitions::ResourceLifecycleDefinition;
 use super::dynamodb_tables;
-use super::live_settings::LiveResourceDescription;
+use super::live_settings::DescribeResourceResponses;
 use crate::error::{Result, bail};
 use crate::json_values::{differing, fields, is_off, is_same, is_true, items, set, text};
 
 /// Settings' values by name. Null stands for a value that was absent or not known.
-pub type SettingValues = BTreeMap<String, Value>;
+pub type RollbackSettingValues = BTreeMap<String, Value>;
 
 /// The aim of a resource's rollback.
 #[derive(Debug, Clone, PartialEq)]
@@ -22,7 +22,7 @@ pub struct RollbackTarget {
     /// The settings to apply.
     pub wanted: Value,
     /// The settings that cannot be put back, with the values that they keep.
-    pub kept: SettingValues,
+    pub kept: RollbackSettingValues,
 }
 
 /// Whether settings ask for their changes now, and not in the maintenance window.
@@ -41,7 +41,7 @@ fn current_version(secret: &Value) -> Value {
     )))
 }
 
-impl ResourceTypeDefinition {
+impl ResourceLifecycleDefinition {
     /// Refuses the updates that AWS's handlers refuse, although the service's API could make them.
     pub fn check_update(&self, applied: &Value, wanted: &Value) -> Result<()> {
         if self.api == "dynamodb" {
@@ -110,8 +110,8 @@ impl ResourceTypeDefinition {
         &self,
         applied: &mut Value,
         wanted: &Value,
-        live: LiveResourceDescription,
-    ) -> SettingValues {
+        live: DescribeResourceResponses,
+    ) -> RollbackSettingValues {
         if self.api == "dynamodb" {
             dynamodb_tables::forget_deleted_indexes(applied, &live.description);
         }
@@ -124,7 +124,7 @@ impl ResourceTypeDefinition {
         } else {
             &planned
         };
-        let mut former = SettingValues::new();
+        let mut former = RollbackSettingValues::new();
         for name in names.into_iter().filter(|name| self.is_overwritten(name)) {
             let (old, new) = (applied[&name].clone(), &wanted[&name]);
             if name == "SecretString" {
@@ -151,9 +151,9 @@ impl ResourceTypeDefinition {
     #[must_use]
     pub fn abandoned_change<'a>(
         &self,
-        former: &'a SettingValues,
+        former: &'a RollbackSettingValues,
         wanted: &Value,
-        live: &LiveResourceDescription,
+        live: &DescribeResourceResponses,
     ) -> Option<&'a String> {
         let is_abandoned = |(name, old): &(&String, &Value)| {
             self.rule(name).is_verified
@@ -171,7 +171,7 @@ impl ResourceTypeDefinition {
         &self,
         applied: &Value,
         stable: &Value,
-        former: &SettingValues,
+        former: &RollbackSettingValues,
     ) -> RollbackTarget {
         let mut wanted = stable.clone();
         for (name, value) in former.iter().filter(|(_, value)| !value.is_null()) {
@@ -184,7 +184,7 @@ impl ResourceTypeDefinition {
             applied["ApplyImmediately"].clone(),
         );
         let is_upgraded = self.family(applied) != self.family(&wanted);
-        let mut kept = SettingValues::new();
+        let mut kept = RollbackSettingValues::new();
         for name in Vec::from_iter(differing(applied, &wanted).map(str::to_owned)) {
             let (rule, value) = (self.rule(&name), &applied[&name]);
             let has_no_way_back = wanted[&name].is_null()

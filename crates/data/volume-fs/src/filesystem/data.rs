@@ -10,7 +10,7 @@ use crate::error::FsError;
 use crate::inode::Ino;
 use crate::metadata::FsMetadata;
 use crate::page_allocator::PageRun;
-use crate::split_writes::{HOLD_MS_MAX, PendingSplitWrites};
+use crate::split_writes::{HOLD_MS_MAX, PartlyReceivedWriteCalls};
 use crate::write_batch::{AtomicWriteBatch, zeros};
 
 /// How long a file may be, in bytes.
@@ -77,12 +77,12 @@ impl FileSystem {
                 state.holds.end_of_thread(thread);
                 state.holds.end(ino.0);
             }
-            if PendingSplitWrites::would_open(offset, end, page_bytes) {
+            if PartlyReceivedWriteCalls::would_open(offset, end, page_bytes) {
                 // This write may be the first piece of a split `write()`, which postpones consistency points in the volume's log.
                 // Write any postponed one first, or a series of such writes could postpone it forever.
                 shared.mark_if_owed(&mut state);
             }
-            while PendingSplitWrites::would_open(offset, end, page_bytes)
+            while PartlyReceivedWriteCalls::would_open(offset, end, page_bytes)
                 && !state.holds.continues(ino.0, offset, thread)
                 && state.holds.too_old(Instant::now())
             {
@@ -93,7 +93,8 @@ impl FileSystem {
             if let Some(error) = &state.failed {
                 return Err(FsError::Pages(error.clone()));
             }
-        } else if PendingSplitWrites::would_open(offset, end, page_bytes) && state.point_owed {
+        } else if PartlyReceivedWriteCalls::would_open(offset, end, page_bytes) && state.point_owed
+        {
             shared.mark_if_owed(&mut state);
         }
         shared.apply(&mut state, |state, unit, now| {

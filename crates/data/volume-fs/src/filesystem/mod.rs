@@ -4,16 +4,16 @@
 //! Pages are read, and syncs waited for, without it.
 
 mod attributes;
-mod core;
 mod data;
 mod fallocate_and_seek;
 mod folder_listing;
 mod namespace;
+mod open_and_commit;
 mod sync;
 
 pub use attributes::AttributeChanges;
-pub use core::{FileSystem, FsUsageStats};
 pub use fallocate_and_seek::{FallocateMode, SeekTarget};
 pub use folder_listing::ListedDirEntry;
 pub use namespace::FileOwner;
 pub use namespace::RenameMode;
+pub use open_and_commit::{FileSystem, FsUsageStats};

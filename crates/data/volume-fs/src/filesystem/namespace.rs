@@ -6,7 +6,7 @@ use super::FileSystem;
 use crate::error::FsError;
 use crate::inode::{FileAttributes, Ino, LINK_MODE, ROOT, file_mode, folder_mode, is_folder};
 use crate::metadata::FsMetadata;
-use crate::row_formats::InodeRow;
+use crate::metadata_row_encoding::InodeRow;
 use crate::write_batch::AtomicWriteBatch;
 
 const NAME_BYTES_MAX: usize = 255;

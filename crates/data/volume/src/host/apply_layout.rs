@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::host::hosted_segment::HostedSegment;
 use crate::host::segment_clone::CloneOrigin;
 use crate::host::segment_host::{SegmentHost, SegmentHostError};
-use crate::layout::{GroupLayout, VolumeLayout};
 use crate::protocol::{GroupIndex, SegmentId};
+use crate::segment_placement::{ProtectionGroupSegments, VolumeLayout};
 use crate::store::{StoreLogEntry, StoreLogPosition};
 
 /// How a segment that a layout places on this node is initialized.
@@ -32,7 +32,7 @@ impl SegmentHost {
     /// Whether a layout includes the segment's group, but no longer assigns the segment to this node.
     fn is_replaced(&self, layout: &VolumeLayout, segment: &SegmentId) -> bool {
         let group = layout.groups.get(&segment.group);
-        let is_here = |group: &GroupLayout| {
+        let is_here = |group: &ProtectionGroupSegments| {
             let place = group.places.get(&segment.copy);
             place.is_some_and(|place| place.node == self.own)
         };
@@ -91,7 +91,12 @@ impl SegmentHost {
     }
 
     /// Records the placement of a protection group's copies. False when a newer layout of it was seen.
-    fn take_layout(&self, layout: &VolumeLayout, index: GroupIndex, group: &GroupLayout) -> bool {
+    fn take_layout(
+        &self,
+        layout: &VolumeLayout,
+        index: GroupIndex,
+        group: &ProtectionGroupSegments,
+    ) -> bool {
         let mut layouts = self.layouts.write().expect("no holder panics");
         let known = layouts
             .entry(layout.volume.clone())

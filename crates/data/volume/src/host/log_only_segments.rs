@@ -6,7 +6,8 @@ use std::sync::Arc;
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{
-    PageHolderCandidate, SegmentId, SegmentPagePresence, SegmentPagesAction, decide_pages,
+    PageHolderSegmentCandidate, PageMaterializationAction, SegmentId, SegmentPageCompleteness,
+    decide_pages,
 };
 use crate::segment_rpc::SegmentRpcError;
 
@@ -17,13 +18,13 @@ impl SegmentHost {
         self.store.has_pages(segment)
     }
 
-    pub(super) fn pages_duty(&self, segment: &SegmentId) -> SegmentPagesAction {
+    pub(super) fn pages_duty(&self, segment: &SegmentId) -> PageMaterializationAction {
         let cells: Vec<Arc<HostedSegment>> = {
             let cells = self.cells.read().expect("no holder panics");
             let of_group = cells.range(segment.sibling(0)..=segment.sibling(u32::MAX));
             of_group.map(|(_, cell)| cell.clone()).collect()
         };
-        let siblings: Vec<PageHolderCandidate> = cells
+        let siblings: Vec<PageHolderSegmentCandidate> = cells
             .iter()
             .filter_map(|cell| self.as_sibling(cell))
             .collect();
@@ -33,19 +34,19 @@ impl SegmentHost {
             .and_then(|layout| layout.groups.get(&segment.group));
         let stays = |copy| group.is_some_and(|group| group.membership.keeps(copy));
         let own = siblings.iter().find(|sibling| sibling.copy == segment.copy);
-        own.map_or(SegmentPagesAction::Wait, |own| {
+        own.map_or(PageMaterializationAction::Wait, |own| {
             decide_pages(*own, &siblings, stays)
         })
     }
 
-    fn as_sibling(&self, cell: &HostedSegment) -> Option<PageHolderCandidate> {
+    fn as_sibling(&self, cell: &HostedSegment) -> Option<PageHolderSegmentCandidate> {
         let state = cell.lock();
         let pages = match state.filling {
-            Some(_) => SegmentPagePresence::Filling,
-            None if self.has_pages(&cell.id) => SegmentPagePresence::Whole,
-            None => SegmentPagePresence::Absent,
+            Some(_) => SegmentPageCompleteness::Filling,
+            None if self.has_pages(&cell.id) => SegmentPageCompleteness::Whole,
+            None => SegmentPageCompleteness::Absent,
         };
-        state.trouble.is_none().then(|| PageHolderCandidate {
+        state.trouble.is_none().then(|| PageHolderSegmentCandidate {
             copy: cell.id.copy,
             base: state.core.base(),
             pages,
@@ -62,7 +63,7 @@ impl SegmentHost {
             return Ok(cell);
         }
         match self.pages_duty(segment) {
-            SegmentPagesAction::RelyOn(page_holder) => {
+            PageMaterializationAction::RelyOn(page_holder) => {
                 self.cell(&segment.sibling(page_holder.copy))
             }
             _ => Err(SegmentRpcError::Disk(String::from(
@@ -76,7 +77,7 @@ impl SegmentHost {
     pub(super) async fn rely_on(
         &self,
         cell: &Arc<HostedSegment>,
-        page_holder: PageHolderCandidate,
+        page_holder: PageHolderSegmentCandidate,
     ) -> Result<(), SegmentRpcError> {
         let has_pages = self.has_pages(&cell.id);
         if !has_pages && page_holder.base <= cell.lock().core.base() {

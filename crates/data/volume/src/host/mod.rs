@@ -2,15 +2,15 @@
 //! pages.
 
 mod apply_layout;
-mod coalesce;
 mod gossip;
 mod hosted_segment;
 mod list_pages;
 mod log_only_segments;
 mod lsn_timestamps;
+mod page_materialization;
+mod page_repair;
 mod pinned_lsns;
 mod rebuild;
-mod repair;
 mod rpc_handlers;
 mod segment_clone;
 mod segment_host;

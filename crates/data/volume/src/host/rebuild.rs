@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::segment_host::SegmentHost;
-use crate::layout::SegmentNodeAddress;
 use crate::protocol::{
-    AnnouncedDurablePoint, ChangesToPersist, GossipPullMessage, Lsn, PageId, SegmentId,
-    SegmentPagesAction, TruncationHistory,
+    AnnouncedDurablePoint, ChangesToPersist, GossipPullMessage, Lsn, PageId,
+    PageMaterializationAction, SegmentId, TruncationHistory,
 };
+use crate::segment_placement::SegmentNodeAddress;
 use crate::segment_rpc::{
     COPY, CopiedPages, PULL, PageCopyRequest, PageCopyResponse, RecordPullRequest,
     RecordPullResponse, STATUS, SegmentRpcError, SegmentStatus,
@@ -31,7 +31,7 @@ impl SegmentHost {
         let _rebasing = cell.rebasing.lock().await;
         if matches!(
             self.pages_duty(&cell.id),
-            SegmentPagesAction::RelyOn(_) | SegmentPagesAction::Wait
+            PageMaterializationAction::RelyOn(_) | PageMaterializationAction::Wait
         ) {
             return false;
         }

@@ -2,12 +2,12 @@
 
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::segment_host::{SegmentHost, SegmentHostError};
-use crate::layout::VolumeLayout;
 use crate::protocol::{
     AnnouncedDurablePoint, Lsn, RedoRecord, SegmentId, SegmentProtocolState, SegmentStateMachine,
     TruncationHistory,
 };
-use crate::segment_rpc::{LsnPinScope, PinLsnRequest, SegmentRpcError};
+use crate::segment_placement::VolumeLayout;
+use crate::segment_rpc::{PinLsnRequest, PinnedDataKind, SegmentRpcError};
 use crate::store::{RecordsAfterLsn, SegmentStoreError, StoreLogEntry, StoreLogPosition};
 
 /// Maximum bytes of a source segment's records that cloning copies in one append.
@@ -86,7 +86,7 @@ impl SegmentHost {
             volume: fork.source.volume.clone(),
             view: fork.view,
             at: Some(fork.complete.vdl),
-            keeps: LsnPinScope::Records,
+            keeps: PinnedDataKind::Records,
         });
         // A clone shares its source's coalesced pages, and copies the remaining log records.
         let is_log_only = !self.has_pages(&fork.source) && self.has_forked_sibling(segment);

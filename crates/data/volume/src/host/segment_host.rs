@@ -13,8 +13,8 @@ use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::pinned_lsns::PinnedLsns;
-use crate::layout::{SegmentNodeAddress, VolumeLayout};
 use crate::protocol::{SegmentId, VolumeId};
+use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
 use crate::segment_rpc::{
     ADOPT, APPEND, AdoptTruncationsRequest, AppendRequest, COPY, HOLD, IS_UNVERIFIED, LIST,
     LIST_CHANGES, LastRecordRequest, LsnTimestampsRequest, PULL, PageCopyRequest, PageListRequest,

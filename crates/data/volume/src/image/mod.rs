@@ -11,10 +11,10 @@
 
 mod page_file;
 mod page_id_ranges;
-mod sink;
-mod source;
+mod page_importer;
+mod snapshot_page_reader;
 
 pub use page_file::{PageImageFileError, PageImageFileReader, PageImageFileWriter};
 pub use page_id_ranges::PageIdRanges;
-pub use sink::VolumePageImporter;
-pub use source::SnapshotPageReader;
+pub use page_importer::VolumePageImporter;
+pub use snapshot_page_reader::SnapshotPageReader;

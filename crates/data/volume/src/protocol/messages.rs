@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Lsn, MembershipEpoch, RecordLogPosition, RedoRecord, TruncationHistory, VolumeEpoch};
+use super::{Lsn, MembershipEpoch, RedoRecord, RedoRecordHeader, TruncationHistory, VolumeEpoch};
 
 /// The epochs that a writer sends with each request to a segment: its own, and that of the protection group's set of copies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ pub struct SealedSegmentReport {
     /// below it.
     pub complete: AnnouncedDurablePoint,
     /// The headers of the segment's records above `complete.vdl`, in the order of LSNs, also beyond gaps.
-    pub headers: Vec<RecordLogPosition>,
+    pub headers: Vec<RedoRecordHeader>,
 }
 
 /// A request that a segment adopt a new writer's log truncations. It also gives the end of the group's log after them.

@@ -9,13 +9,13 @@ mod compressed;
 mod group_sizes;
 mod ids;
 mod messages;
-mod page_holder;
+mod page_holder_selection;
 mod quorum;
 mod record;
 mod recovery;
 mod segment;
 mod truncation_history;
-mod writer;
+mod writer_state_machine;
 
 pub use compressed::Lz4Bytes;
 pub use group_sizes::{EVEN_GROUPS, GroupSizes};
@@ -24,13 +24,15 @@ pub use messages::{
     AdoptTruncationsMessage, AnnouncedDurablePoint, AppendMessage, GossipPullMessage,
     SealedSegmentReport, SegmentRejection, WriterRequestEpochs,
 };
-pub use page_holder::{PageHolderCandidate, SegmentPagePresence, SegmentPagesAction, decide_pages};
+pub use page_holder_selection::{
+    PageHolderSegmentCandidate, PageMaterializationAction, SegmentPageCompleteness, decide_pages,
+};
 pub use quorum::{COPIES, GroupMembership, READ_QUORUM, WRITE_QUORUM};
-pub use record::{ChangedByteRange, PageChange, RecordLogPosition, RedoRecord};
+pub use record::{ChangedByteRange, PageChange, RedoRecord, RedoRecordHeader};
 pub(crate) use record::{get_spans, put_spans, without_zeros};
-pub use recovery::{DurableVolumeState, RecoveryRequest, VolumeRecovery, find};
+pub use recovery::{QuorumDurablePoint, SegmentRecoveryRequest, VolumeRecovery, find};
 pub use segment::{ChangesToPersist, SegmentProtocolState, SegmentStateMachine};
 pub use truncation_history::{LogTruncation, TruncationHistory};
-pub use writer::{
+pub use writer_state_machine::{
     LSN_ALLOCATION_LIMIT, LsnAllocationError, RecoveredProtectionGroup, WriterStateMachine,
 };

@@ -12,7 +12,7 @@ const COMPRESSED_FROM_BYTES: usize = 128;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedoRecord {
     /// The record's position in the log.
-    pub header: RecordLogPosition,
+    pub header: RedoRecordHeader,
     /// The page that the record changes, which also determines its protection group.
     pub page: PageId,
     /// The change to the page.
@@ -21,7 +21,7 @@ pub struct RedoRecord {
 
 /// A record's position in the log. The protocol of segments and writers needs only this header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecordLogPosition {
+pub struct RedoRecordHeader {
     /// The record's LSN.
     pub lsn: Lsn,
     /// The LSN of the previous record in the same protection group; 0 for the group's first record.

@@ -14,14 +14,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::messages::{AdoptTruncationsMessage, SealedSegmentReport, WriterRequestEpochs};
 use super::truncation_history::LogTruncation;
-use super::writer::{LSN_ALLOCATION_LIMIT, RecoveredProtectionGroup, WriterStateMachine};
+use super::writer_state_machine::{
+    LSN_ALLOCATION_LIMIT, RecoveredProtectionGroup, WriterStateMachine,
+};
 use super::{
-    GroupIndex, GroupMembership, GroupSizes, Lsn, RecordLogPosition, TruncationHistory, VolumeEpoch,
+    GroupIndex, GroupMembership, GroupSizes, Lsn, RedoRecordHeader, TruncationHistory, VolumeEpoch,
 };
 
 /// A request that recovery needs to send to a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RecoveryRequest {
+pub enum SegmentRecoveryRequest {
     /// Asks the segment to promise to reject writers below the new epoch.
     Seal(WriterRequestEpochs),
     /// Asks the segment to adopt the log truncation history, and to report the end of its gapless log (SCL).
@@ -68,7 +70,7 @@ pub struct VolumeRecovery {
 
 /// A volume's durable state, derived from a read quorum of each protection group without fencing the writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DurableVolumeState {
+pub struct QuorumDurablePoint {
     /// The newest list of log truncations that any segment reported: the one with the highest epoch.
     pub history: TruncationHistory,
     /// The durable LSN: the last consistency point before the first missing record.
@@ -105,7 +107,7 @@ impl VolumeRecovery {
 
     /// The requests that the volume's recovery must still send, each with its segment's protection group and copy number.
     #[must_use]
-    pub fn wanted(&self) -> Vec<(GroupIndex, u32, RecoveryRequest)> {
+    pub fn wanted(&self) -> Vec<(GroupIndex, u32, SegmentRecoveryRequest)> {
         let of_group = |(index, group): (&GroupIndex, &GroupRecoveryState)| {
             let epochs = WriterRequestEpochs {
                 epoch: self.epoch,
@@ -114,9 +116,9 @@ impl VolumeRecovery {
             let requested = group.membership.copies().into_iter().filter_map(|copy| {
                 let wanted = match &self.decided {
                     None if group.sealed.contains_key(&copy) => return None,
-                    None => RecoveryRequest::Seal(epochs),
+                    None => SegmentRecoveryRequest::Seal(epochs),
                     Some(_) if group.reached.get(&copy) >= Some(&group.tail) => return None,
-                    Some(history) => RecoveryRequest::Adopt(AdoptTruncationsMessage {
+                    Some(history) => SegmentRecoveryRequest::Adopt(AdoptTruncationsMessage {
                         epochs,
                         history: history.clone(),
                         tail: group.tail,
@@ -266,7 +268,7 @@ impl VolumeRecovery {
 /// nothing more for an older writer. A reader does not seal: it repeats the queries until the highest VDL stops rising, and must
 /// then check that each group's membership in the catalog is unchanged.
 #[must_use]
-pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SealedSegmentReport>>) -> DurableVolumeState {
+pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SealedSegmentReport>>) -> QuorumDurablePoint {
     let all = || answers.values().flatten();
     let history = all()
         .map(|sealed| &sealed.history)
@@ -275,7 +277,7 @@ pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SealedSegmentReport>>) -> Durabl
         .unwrap_or_default();
     let known = all().map(|sealed| sealed.complete.vdl).max();
     let known = known.unwrap_or_default();
-    let mut headers: BTreeMap<Lsn, (GroupIndex, RecordLogPosition)> = BTreeMap::new();
+    let mut headers: BTreeMap<Lsn, (GroupIndex, RedoRecordHeader)> = BTreeMap::new();
     for (index, sealed) in answers {
         let held = sealed.iter().flat_map(|sealed| &sealed.headers);
         for header in held.filter(|header| !history.is_void(header)) {
@@ -300,7 +302,7 @@ pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SealedSegmentReport>>) -> Durabl
         let held = held.map_or(Lsn(0), |(lsn, _)| *lsn);
         (*index, reported.unwrap_or_default().max(held))
     };
-    DurableVolumeState {
+    QuorumDurablePoint {
         vdl,
         tails: answers.iter().map(|(i, s)| tail_of(i, s)).collect(),
         history,

@@ -18,7 +18,7 @@ use super::messages::{
     AdoptTruncationsMessage, AnnouncedDurablePoint, AppendMessage, GossipPullMessage,
     SealedSegmentReport, SegmentRejection, WriterRequestEpochs,
 };
-use super::{Lsn, MembershipEpoch, RecordLogPosition, TruncationHistory, VolumeEpoch};
+use super::{Lsn, MembershipEpoch, RedoRecordHeader, TruncationHistory, VolumeEpoch};
 
 /// A segment's persistent state, besides its records.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ pub struct ChangesToPersist {
 pub struct SegmentStateMachine {
     state: SegmentProtocolState,
     base: Lsn,
-    held: BTreeMap<Lsn, RecordLogPosition>,
+    held: BTreeMap<Lsn, RedoRecordHeader>,
     /// The records received after a gap, keyed by their predecessor's LSN.
     beyond: BTreeMap<Lsn, Lsn>,
     scl: Lsn,
@@ -66,7 +66,7 @@ impl SegmentStateMachine {
     pub fn restore(
         state: SegmentProtocolState,
         base: Lsn,
-        headers: impl IntoIterator<Item = RecordLogPosition>,
+        headers: impl IntoIterator<Item = RedoRecordHeader>,
     ) -> SegmentStateMachine {
         let mut segment = SegmentStateMachine {
             tail: state.complete.tail,
@@ -239,7 +239,7 @@ impl SegmentStateMachine {
     pub fn pulled<'a>(
         &mut self,
         history: Option<&TruncationHistory>,
-        headers: impl IntoIterator<Item = &'a RecordLogPosition>,
+        headers: impl IntoIterator<Item = &'a RedoRecordHeader>,
         reached: AnnouncedDurablePoint,
     ) -> ChangesToPersist {
         let mut stored = ChangesToPersist::default();
@@ -329,7 +329,7 @@ impl SegmentStateMachine {
 
     /// Adds a log record's header to the segment. False if the record is a duplicate, was truncated by a recovery, or is otherwise
     /// not needed.
-    fn take(&mut self, header: RecordLogPosition) -> bool {
+    fn take(&mut self, header: RedoRecordHeader) -> bool {
         let is_new = header.lsn > self.base && !self.held.contains_key(&header.lsn);
         if !is_new || self.state.history.is_void(&header) {
             return false;
@@ -338,7 +338,7 @@ impl SegmentStateMachine {
         true
     }
 
-    fn hold(&mut self, header: RecordLogPosition) {
+    fn hold(&mut self, header: RedoRecordHeader) {
         self.held.insert(header.lsn, header);
         self.tail = self.tail.max(header.lsn);
         if header.lsn > self.scl {
@@ -384,8 +384,8 @@ mod tests {
             })
     }
 
-    fn header(lsn: u64, previous: u64, epoch: u64) -> RecordLogPosition {
-        RecordLogPosition {
+    fn header(lsn: u64, previous: u64, epoch: u64) -> RedoRecordHeader {
+        RedoRecordHeader {
             lsn: Lsn(lsn),
             previous: Lsn(previous),
             epoch: VolumeEpoch(epoch),

@@ -8,7 +8,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Lsn, RecordLogPosition, VolumeEpoch};
+use super::{Lsn, RedoRecordHeader, VolumeEpoch};
 
 /// The log truncation made by one writer's recovery: it voids the LSNs between `at` and `start`, both excluded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +59,7 @@ impl TruncationHistory {
 
     /// Whether a recovery's log truncation has invalidated this record.
     #[must_use]
-    pub fn is_void(&self, header: &RecordLogPosition) -> bool {
+    pub fn is_void(&self, header: &RedoRecordHeader) -> bool {
         self.0
             .iter()
             .any(|cut| header.epoch < cut.epoch && header.lsn > cut.at)
@@ -91,8 +91,8 @@ mod tests {
         }
     }
 
-    fn header(lsn: u64, epoch: u64) -> RecordLogPosition {
-        RecordLogPosition {
+    fn header(lsn: u64, epoch: u64) -> RedoRecordHeader {
+        RedoRecordHeader {
             lsn: Lsn(lsn),
             previous: Lsn(lsn - 1),
             epoch: VolumeEpoch(epoch),

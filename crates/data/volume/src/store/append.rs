@@ -5,13 +5,13 @@ use std::sync::{Arc, PoisonError};
 
 use crate::protocol::{PageChange, RedoRecord, SegmentId};
 
-use super::codec::{LogFrameKind, put_create, put_discard, put_encrypted_record};
+use super::codec::{SegmentLogFrameKind, put_create, put_discard, put_encrypted_record};
 use super::cow_layers::CowLayerStack;
 use super::error::SegmentStoreError;
-use super::log::{AppendBatchGuard, LogFrameQueue};
+use super::log::{AppendBatchGuard, PendingLogWrites};
 use super::log_entry::{StoreLogEntry, StoreLogPosition};
 use super::options::QUEUE_BYTES_MAX;
-use super::segment::{RecordIndexEntry, SegmentRecordIndex, SegmentStorageState};
+use super::segment_index::{OpenSegmentState, RecordIndexEntry, SegmentRecordIndex};
 use super::segment_store::{SegmentStore, SegmentsById};
 
 /// The largest allowed page size, in bytes.
@@ -53,7 +53,7 @@ impl SegmentStore {
         self.log().gather()
     }
 
-    fn take(&self, queue: &mut LogFrameQueue, entry: StoreLogEntry) {
+    fn take(&self, queue: &mut PendingLogWrites, entry: StoreLogEntry) {
         match entry {
             StoreLogEntry::Create {
                 segment,
@@ -67,7 +67,7 @@ impl SegmentStore {
             StoreLogEntry::State { segment, bytes } => {
                 let segment = self.known(&segment);
                 let mut index = segment.index();
-                let (at, _) = queue.push(segment.number, LogFrameKind::State, |out| {
+                let (at, _) = queue.push(segment.number, SegmentLogFrameKind::State, |out| {
                     out.extend_from_slice(&bytes);
                 });
                 index.state = Some(bytes);
@@ -81,7 +81,7 @@ impl SegmentStore {
             } => {
                 let segment = self.known(&segment);
                 let mut index = segment.index();
-                queue.push(segment.number, LogFrameKind::Discard, |out| {
+                queue.push(segment.number, SegmentLogFrameKind::Discard, |out| {
                     put_discard(out, above, below_epoch);
                 });
                 index.discard(above, below_epoch);
@@ -89,21 +89,21 @@ impl SegmentStore {
         }
     }
 
-    fn known(&self, segment: &SegmentId) -> Arc<SegmentStorageState> {
+    fn known(&self, segment: &SegmentId) -> Arc<OpenSegmentState> {
         let registry = self.inner.registry.read();
         let registry = registry.unwrap_or_else(PoisonError::into_inner);
         Arc::clone(registry.get(segment).expect("entries were checked"))
     }
 
-    fn take_create(&self, queue: &mut LogFrameQueue, id: SegmentId, page_bytes: u32) {
+    fn take_create(&self, queue: &mut PendingLogWrites, id: SegmentId, page_bytes: u32) {
         let number = queue.next_number;
         queue.next_number += 1;
-        let (create_at, _) = queue.push(number, LogFrameKind::Create, |out| {
+        let (create_at, _) = queue.push(number, SegmentLogFrameKind::Create, |out| {
             put_create(out, &id, page_bytes);
         });
         let mut index = SegmentRecordIndex::default();
         index.create_at = create_at;
-        let segment = SegmentStorageState::new(
+        let segment = OpenSegmentState::new(
             id.clone(),
             number,
             page_bytes,
@@ -116,11 +116,11 @@ impl SegmentStore {
         registry.insert(id, Arc::new(segment));
     }
 
-    fn take_drop(&self, queue: &mut LogFrameQueue, id: &SegmentId) {
+    fn take_drop(&self, queue: &mut PendingLogWrites, id: &SegmentId) {
         let registry = self.inner.registry.write();
         let mut registry = registry.unwrap_or_else(PoisonError::into_inner);
         let segment = registry.remove(id).expect("entries were checked");
-        queue.push(segment.number, LogFrameKind::Drop, |_| ());
+        queue.push(segment.number, SegmentLogFrameKind::Drop, |_| ());
         let mut index = segment.index();
         index.dropped = true;
         index.clear();
@@ -130,8 +130,8 @@ impl SegmentStore {
 
     pub(super) fn take_record(
         &self,
-        queue: &mut LogFrameQueue,
-        segment: &Arc<SegmentStorageState>,
+        queue: &mut PendingLogWrites,
+        segment: &Arc<OpenSegmentState>,
         record: RedoRecord,
     ) {
         let mut index = segment.index();
@@ -140,7 +140,7 @@ impl SegmentStore {
         if header.lsn <= index.coalesced_to {
             return;
         }
-        let (position, len) = queue.push(segment.number, LogFrameKind::Record, |out| {
+        let (position, len) = queue.push(segment.number, SegmentLogFrameKind::Record, |out| {
             put_encrypted_record(out, &record, &self.log().options.cipher);
         });
         let payload = record.change.payload_bytes();

@@ -6,12 +6,12 @@ use std::sync::atomic::Ordering;
 
 use crate::protocol::{Lsn, Lz4Bytes, PageChange, PageId, RedoRecord, SegmentId, without_zeros};
 
+use super::background_throttle::BackgroundThrottle;
 use super::error::SegmentStoreError;
 use super::page_store::{PageStoreBatch, SegmentMetadata, SupersededVersionKey, with_zeros};
 use super::readable_lsns::{LsnsToRetain, ReadableLsns};
-use super::segment::{RecordIndexEntry, SegmentStorageState};
+use super::segment_index::{OpenSegmentState, RecordIndexEntry};
 use super::segment_store::SegmentStore;
-use super::throttle::BackgroundThrottle;
 
 /// Maximum pages that one coalescing batch changes; the next constant limits the bytes of their records. The limit counts pages,
 /// not records: each batch ends with a sync, and many commits change the same page of the engine's log.
@@ -25,7 +25,7 @@ const REMOVED_ROWS_MAX: usize = 128;
 
 /// A batch of page changes for one segment, with the bytes that it adds and removes.
 pub(super) struct CoalescedPageBatch<'a> {
-    pub(super) segment: &'a SegmentStorageState,
+    pub(super) segment: &'a OpenSegmentState,
     pub(super) batch: PageStoreBatch,
     pub(super) added: u64,
     pub(super) removed: u64,
@@ -54,7 +54,7 @@ impl SegmentStore {
 
     fn coalesce_pages(
         &self,
-        segment: &Arc<SegmentStorageState>,
+        segment: &Arc<OpenSegmentState>,
         up_to: Lsn,
         keep: &LsnsToRetain,
     ) -> Result<Lsn, SegmentStoreError> {
@@ -83,7 +83,7 @@ impl SegmentStore {
     /// Applies one batch of log records, up to `target`, to the segment's pages. False if none were left.
     fn coalesce_chunk(
         &self,
-        segment: &Arc<SegmentStorageState>,
+        segment: &Arc<OpenSegmentState>,
         target: Lsn,
         kept: &ReadableLsns,
         pace: &mut BackgroundThrottle<'_>,
@@ -199,7 +199,7 @@ impl SegmentStore {
     /// days.
     fn sweep(
         &self,
-        segment: &Arc<SegmentStorageState>,
+        segment: &Arc<OpenSegmentState>,
         kept: &ReadableLsns,
         pace: &mut BackgroundThrottle<'_>,
     ) -> Result<(), SegmentStoreError> {
@@ -220,7 +220,7 @@ impl SegmentStore {
     /// Removes a batch of page versions that nobody can read. Returns where to resume, if any remain.
     fn remove_superseded(
         &self,
-        segment: &Arc<SegmentStorageState>,
+        segment: &Arc<OpenSegmentState>,
         kept: &ReadableLsns,
         from: SupersededVersionKey,
     ) -> Result<Option<SupersededVersionKey>, SegmentStoreError> {
@@ -236,10 +236,7 @@ impl SegmentStore {
         Ok(removed.next)
     }
 
-    pub(super) fn page_batch<'a>(
-        &self,
-        segment: &'a SegmentStorageState,
-    ) -> CoalescedPageBatch<'a> {
+    pub(super) fn page_batch<'a>(&self, segment: &'a OpenSegmentState) -> CoalescedPageBatch<'a> {
         CoalescedPageBatch {
             segment,
             batch: self.inner.pages.batch(),
@@ -281,7 +278,7 @@ impl SegmentStore {
 /// Applies log records to the page image `under`, and returns the compressed result. A lone record that is already a compressed
 /// page image is returned unchanged.
 fn result_of(
-    segment: &SegmentStorageState,
+    segment: &OpenSegmentState,
     under: &[u8],
     records: &[RedoRecord],
 ) -> Result<Lz4Bytes, SegmentStoreError> {
@@ -300,7 +297,7 @@ fn result_of(
 }
 
 /// The next batch of log records to apply to pages: up to the LSN `target`, and touching at most `pages_max` pages.
-fn chunk_of(segment: &SegmentStorageState, target: Lsn, pages_max: usize) -> Vec<RecordIndexEntry> {
+fn chunk_of(segment: &OpenSegmentState, target: Lsn, pages_max: usize) -> Vec<RecordIndexEntry> {
     let index = segment.index();
     let mut bytes = 0;
     let mut pages = HashSet::new();

@@ -14,11 +14,11 @@ use bytes::{Buf, BufMut, Bytes};
 use quorate_cipher::Cipher;
 
 use crate::protocol::{
-    GroupIndex, Lsn, Lz4Bytes, PageChange, PageId, RecordLogPosition, RedoRecord, SegmentId,
+    GroupIndex, Lsn, Lz4Bytes, PageChange, PageId, RedoRecord, RedoRecordHeader, SegmentId,
     VolumeEpoch, VolumeId, get_spans, put_spans,
 };
 
-use super::log_entry::SegmentDamage;
+use super::log_entry::SegmentDataLoss;
 
 /// The log file format version. Version 2 adds compressed records, and version 3 encrypted ones. Older files are read unchanged.
 pub(super) const FILE_VERSION: u32 = 3;
@@ -87,7 +87,7 @@ pub(super) fn open_batch(bytes: &[u8], position: u64) -> Option<usize> {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
-pub(super) enum LogFrameKind {
+pub(super) enum SegmentLogFrameKind {
     Create = 1,
     State = 2,
     Record = 3,
@@ -99,16 +99,16 @@ pub(super) enum LogFrameKind {
     Restart = 7,
 }
 
-impl LogFrameKind {
-    fn of(byte: u8) -> Option<LogFrameKind> {
+impl SegmentLogFrameKind {
+    fn of(byte: u8) -> Option<SegmentLogFrameKind> {
         [
-            LogFrameKind::Create,
-            LogFrameKind::State,
-            LogFrameKind::Record,
-            LogFrameKind::Discard,
-            LogFrameKind::Drop,
-            LogFrameKind::Damage,
-            LogFrameKind::Restart,
+            SegmentLogFrameKind::Create,
+            SegmentLogFrameKind::State,
+            SegmentLogFrameKind::Record,
+            SegmentLogFrameKind::Discard,
+            SegmentLogFrameKind::Drop,
+            SegmentLogFrameKind::Damage,
+            SegmentLogFrameKind::Restart,
         ]
         .into_iter()
         .find(|kind| *kind as u8 == byte)
@@ -119,7 +119,7 @@ impl LogFrameKind {
 pub(super) fn push_frame(
     out: &mut Vec<u8>,
     number: u32,
-    kind: LogFrameKind,
+    kind: SegmentLogFrameKind,
     payload: impl FnOnce(&mut Vec<u8>),
 ) -> u32 {
     let from = out.len();
@@ -140,7 +140,7 @@ pub(super) fn push_frame(
 #[derive(Debug, Clone)]
 pub(super) struct LogFrame {
     pub(super) number: u32,
-    pub(super) kind: LogFrameKind,
+    pub(super) kind: SegmentLogFrameKind,
     /// The frame's size in bytes, including its header.
     pub(super) len: usize,
     /// The frame's payload; none if its checksum does not match.
@@ -153,7 +153,7 @@ pub(super) fn open_frame(bytes: &Bytes) -> Option<LogFrame> {
     let is_intact = crc32fast::hash(&head[..16]) == (&head[16..]).get_u32_le();
     let payload_bytes = head.get_u32_le() as usize;
     let number = head.get_u32_le();
-    let kind = LogFrameKind::of(head[0])?;
+    let kind = SegmentLogFrameKind::of(head[0])?;
     head.advance(4);
     let crc = head.get_u32_le();
     let len = FRAME_HEADER_BYTES + payload_bytes;
@@ -237,11 +237,11 @@ fn put_change(out: &mut Vec<u8>, change: &PageChange) {
 }
 
 /// Decodes a record's header and page id.
-pub(super) fn get_place(bytes: &mut impl Buf) -> Option<(RecordLogPosition, PageId)> {
+pub(super) fn get_place(bytes: &mut impl Buf) -> Option<(RedoRecordHeader, PageId)> {
     if bytes.remaining() < PLACE_BYTES {
         return None;
     }
-    let header = RecordLogPosition {
+    let header = RedoRecordHeader {
         lsn: Lsn(bytes.get_u64_le()),
         previous: Lsn(bytes.get_u64_le()),
         epoch: VolumeEpoch(bytes.get_u64_le()),
@@ -298,14 +298,14 @@ pub(super) fn get_discard(mut bytes: Bytes) -> Option<(Lsn, VolumeEpoch)> {
     Some((above, VolumeEpoch(bytes.try_get_u64_le().ok()?)))
 }
 
-pub(super) fn put_damage(out: &mut Vec<u8>, damage: &SegmentDamage) {
+pub(super) fn put_damage(out: &mut Vec<u8>, damage: &SegmentDataLoss) {
     out.put_u64_le(damage.intact_to.0);
     out.put_u8(u8::from(damage.discards_lost));
     out.put_u8(u8::from(damage.state_lost));
 }
 
-pub(super) fn get_damage(mut bytes: Bytes) -> Option<SegmentDamage> {
-    Some(SegmentDamage {
+pub(super) fn get_damage(mut bytes: Bytes) -> Option<SegmentDataLoss> {
+    Some(SegmentDataLoss {
         intact_to: Lsn(bytes.try_get_u64_le().ok()?),
         discards_lost: bytes.try_get_u8().ok()? != 0,
         state_lost: bytes.try_get_u8().ok()? != 0,
@@ -332,7 +332,7 @@ mod tests {
         let numbers = (any::<u64>(), any::<u64>(), any::<u64>(), any::<u64>());
         (numbers, any::<bool>(), change).prop_map(
             |((lsn, previous, epoch, page), consistency_point, change)| RedoRecord {
-                header: RecordLogPosition {
+                header: RedoRecordHeader {
                     lsn: Lsn(lsn),
                     previous: Lsn(previous),
                     epoch: VolumeEpoch(epoch),
@@ -348,10 +348,10 @@ mod tests {
         #[test]
         fn a_record_comes_back_from_its_frame(record in record(), number: u32) {
             let mut out = Vec::new();
-            let len = push_frame(&mut out, number, LogFrameKind::Record, |out| put_record(out, &record));
+            let len = push_frame(&mut out, number, SegmentLogFrameKind::Record, |out| put_record(out, &record));
             prop_assert_eq!(len as usize, out.len());
             let frame = open_frame(&Bytes::from(out)).unwrap();
-            prop_assert_eq!((frame.number, frame.kind), (number, LogFrameKind::Record));
+            prop_assert_eq!((frame.number, frame.kind), (number, SegmentLogFrameKind::Record));
             prop_assert_eq!(get_record(frame.payload.unwrap()), Some(record));
         }
 
@@ -384,7 +384,7 @@ mod tests {
         let mut out = Vec::new();
         put_create(&mut out, &segment, 16_384);
         assert_eq!(get_create(Bytes::from(out)), Some((segment, 16_384)));
-        let damage = SegmentDamage {
+        let damage = SegmentDataLoss {
             intact_to: Lsn(5),
             discards_lost: true,
             state_lost: false,

@@ -11,7 +11,7 @@ use super::cow_layers::{CowLayerStack, is_unmoved};
 use super::error::SegmentStoreError;
 use super::page_store::{StoredPageVersion, with_zeros};
 use super::read::check_age;
-use super::segment::{SegmentStorageState, UNREADABLE};
+use super::segment_index::{OpenSegmentState, UNREADABLE};
 use super::segment_store::SegmentStore;
 
 /// Pages in their newest versions, and the page to resume at; none at the end.
@@ -169,7 +169,7 @@ impl SegmentStore {
 
     fn collect_pages(
         &self,
-        segment: &SegmentStorageState,
+        segment: &OpenSegmentState,
         layers: &CowLayerStack,
         from: PageId,
         bytes_max: usize,
@@ -308,7 +308,7 @@ impl SegmentStore {
 
     fn scrub_layers(
         &self,
-        segment: &SegmentStorageState,
+        segment: &OpenSegmentState,
         layers: &CowLayerStack,
         from: PageId,
         pages_max: usize,
@@ -348,7 +348,7 @@ impl SegmentStore {
 
     /// Removes the stored pages of deleted segments, to free their disk space.
     pub(super) fn remove_dropped(&self) -> Result<(), SegmentStoreError> {
-        let dropped: Vec<Arc<SegmentStorageState>> = std::mem::take(&mut *self.dropped());
+        let dropped: Vec<Arc<OpenSegmentState>> = std::mem::take(&mut *self.dropped());
         if dropped.is_empty() {
             return Ok(());
         }

@@ -19,7 +19,7 @@ use crate::protocol::{Lsn, PageId};
 
 use super::error::SegmentStoreError;
 use super::page_store::{PageStore, StoredPageVersion};
-use super::segment::SegmentStorageState;
+use super::segment_index::OpenSegmentState;
 
 /// The first number for separately allocated copy-on-write layers. A layer with a lower number has its segment's number.
 const FIRST_LAYER: u32 = 1 << 31;
@@ -218,6 +218,6 @@ where
 }
 
 /// Whether a segment's stack of copy-on-write layers is still `layers`, as when a page lookup began.
-pub(super) fn is_unmoved(segment: &SegmentStorageState, layers: &Arc<CowLayerStack>) -> bool {
+pub(super) fn is_unmoved(segment: &OpenSegmentState, layers: &Arc<CowLayerStack>) -> bool {
     Arc::ptr_eq(layers, &segment.layers())
 }

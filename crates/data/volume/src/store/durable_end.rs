@@ -41,18 +41,18 @@ fn write(file: &File, end: u64) -> io::Result<()> {
 }
 
 /// The thread that keeps the file current. Dropping this records the last position, and joins the thread.
-pub(super) struct DurableEndRecorder {
+pub(super) struct DurableEndFileWriter {
     log: Arc<StoreLog>,
     running: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
 
-impl DurableEndRecorder {
+impl DurableEndFileWriter {
     /// `synced` has a message after the log has grown.
     pub(super) fn start(
         store: &Path,
         log: &Arc<StoreLog>,
         synced: Receiver<()>,
-    ) -> io::Result<DurableEndRecorder> {
+    ) -> io::Result<DurableEndFileWriter> {
         let file = File::options()
             .write(true)
             .create(true)
@@ -75,14 +75,14 @@ impl DurableEndRecorder {
                 }
                 record();
             })?;
-        Ok(DurableEndRecorder {
+        Ok(DurableEndFileWriter {
             log: Arc::clone(log),
             running: Some((stop, thread)),
         })
     }
 }
 
-impl Drop for DurableEndRecorder {
+impl Drop for DurableEndFileWriter {
     fn drop(&mut self) {
         if let Some((stop, thread)) = self.running.take() {
             drop(stop);

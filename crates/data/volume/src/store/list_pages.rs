@@ -7,7 +7,7 @@ use crate::protocol::{Lsn, PageId, SegmentId};
 use super::cow_layers::is_unmoved;
 use super::error::SegmentStoreError;
 use super::read::check_age;
-use super::segment::SegmentStorageState;
+use super::segment_index::OpenSegmentState;
 use super::segment_store::SegmentStore;
 
 /// A batch of page ids, and the page to resume at; none at the end.
@@ -65,7 +65,7 @@ impl SegmentStore {
     /// One attempt to list pages. None if the segment's copy-on-write layers changed meanwhile.
     fn try_list(
         &self,
-        segment: &SegmentStorageState,
+        segment: &OpenSegmentState,
         from: PageId,
         at: Lsn,
         pages_max: usize,

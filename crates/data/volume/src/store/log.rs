@@ -13,8 +13,8 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
-use super::codec::{BATCH_HEADER_BYTES, LogFrameKind, finish_batch, push_frame};
-use super::durable_end::DurableEndRecorder;
+use super::codec::{BATCH_HEADER_BYTES, SegmentLogFrameKind, finish_batch, push_frame};
+use super::durable_end::DurableEndFileWriter;
 use super::log_entry::StoreLogPosition;
 use super::log_files::{LogFiles, offset};
 use super::options::SegmentStoreOptions;
@@ -31,7 +31,7 @@ static ZEROS: [u8; 32 << 10] = [0; _];
 const LARGE_BATCH_BYTES: usize = ZEROS_BYTES / 8;
 
 /// The frames queued for the next write.
-pub(super) struct LogFrameQueue {
+pub(super) struct PendingLogWrites {
     /// The next log batch: space for its header, followed by the queued frames. Empty if nothing is queued.
     buffer: Vec<u8>,
     /// The log position at which the write buffer's first byte will be written.
@@ -43,7 +43,7 @@ pub(super) struct LogFrameQueue {
     pub(super) gatherings: usize,
 }
 
-impl LogFrameQueue {
+impl PendingLogWrites {
     /// The log's end position, including queued frames.
     pub(super) fn end(&self) -> StoreLogPosition {
         StoreLogPosition(self.base + self.buffer.len() as u64)
@@ -57,7 +57,7 @@ impl LogFrameQueue {
     pub(super) fn push(
         &mut self,
         number: u32,
-        kind: LogFrameKind,
+        kind: SegmentLogFrameKind,
         payload: impl FnOnce(&mut Vec<u8>),
     ) -> (u64, u32) {
         if self.buffer.is_empty() {
@@ -73,7 +73,7 @@ impl LogFrameQueue {
 
 /// The append-only log that all segments of a node share.
 pub(super) struct StoreLog {
-    queue: Mutex<LogFrameQueue>,
+    queue: Mutex<PendingLogWrites>,
     wakeup: Condvar,
     /// The log file's writer. Lock it before `queue`.
     writer: Mutex<LogFileWriter>,
@@ -91,11 +91,11 @@ pub(super) struct StoreLog {
 pub(super) struct LogWriterThread {
     pub(super) log: Arc<StoreLog>,
     thread: Option<JoinHandle<()>>,
-    _end: DurableEndRecorder,
+    _end: DurableEndFileWriter,
 }
 
 /// The log file, and the position in it, at which the segment store resumes appending after startup.
-pub(super) struct LogResumePoint {
+pub(super) struct LogAppendResumePoint {
     pub(super) file: Arc<File>,
     pub(super) start: u64,
     pub(super) end: u64,
@@ -106,12 +106,12 @@ impl LogWriterThread {
     pub(super) fn start(
         folder: &Path,
         files: LogFiles,
-        tail: LogResumePoint,
+        tail: LogAppendResumePoint,
         options: SegmentStoreOptions,
     ) -> io::Result<LogWriterThread> {
         let (synced, syncs) = sync_channel(1);
         let log = Arc::new(StoreLog {
-            queue: Mutex::new(LogFrameQueue {
+            queue: Mutex::new(PendingLogWrites {
                 buffer: Vec::new(),
                 base: tail.end,
                 next_number: tail.next_number,
@@ -132,7 +132,7 @@ impl LogWriterThread {
             options,
             hurried: AtomicUsize::new(0),
         });
-        let end = DurableEndRecorder::start(folder, &log, syncs)?;
+        let end = DurableEndFileWriter::start(folder, &log, syncs)?;
         let written = Arc::clone(&log);
         let thread = std::thread::Builder::new()
             .name(String::from("segment-log"))
@@ -158,7 +158,7 @@ impl Drop for LogWriterThread {
 }
 
 impl StoreLog {
-    pub(super) fn queue(&self) -> MutexGuard<'_, LogFrameQueue> {
+    pub(super) fn queue(&self) -> MutexGuard<'_, PendingLogWrites> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -189,7 +189,7 @@ impl StoreLog {
 
     /// Blocks until there is a batch to write. False once the store is closed.
     fn wait_for_batch(&self) -> bool {
-        let is_idle = |queue: &mut LogFrameQueue| queue.buffer.is_empty() && !queue.stopping;
+        let is_idle = |queue: &mut PendingLogWrites| queue.buffer.is_empty() && !queue.stopping;
         let queue = self.wakeup.wait_while(self.queue(), is_idle);
         !queue
             .unwrap_or_else(PoisonError::into_inner)

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::protocol::{Lsn, RecordLogPosition, RedoRecord, SegmentId, VolumeEpoch};
+use crate::protocol::{Lsn, RedoRecord, RedoRecordHeader, SegmentId, VolumeEpoch};
 
 /// An entry of the node's log, which all segments in its store share.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub enum StoreLogEntry {
         /// The volume's log record to append to the segment.
         record: RedoRecord,
     },
-    /// Stores a segment's protocol state, in place of the previous one. This entry also clears the segment's reported [`SegmentDamage`].
+    /// Stores a segment's protocol state, in place of the previous one. This entry also clears the segment's reported [`SegmentDataLoss`].
     State {
         /// The segment's id.
         segment: SegmentId,
@@ -62,14 +62,14 @@ pub struct SegmentAtStartup {
     /// The lowest LSN at which the segment's pages can be read.
     pub oldest: Lsn,
     /// The headers of the records above `coalesced_to`, in LSN order. There may be gaps between them.
-    pub headers: Vec<RecordLogPosition>,
+    pub headers: Vec<RedoRecordHeader>,
     /// The segment's data loss from checksum failures. It is reported at each start, until a new protocol state is stored.
-    pub damage: Option<SegmentDamage>,
+    pub damage: Option<SegmentDataLoss>,
 }
 
 /// The data that a segment lost to corruption in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SegmentDamage {
+pub struct SegmentDataLoss {
     /// The highest LSN appended before the corruption. The segment's later log records are dropped.
     pub intact_to: Lsn,
     /// Whether the corruption may have destroyed a log truncation ([`StoreLogEntry::Discard`]). The surviving records may then include

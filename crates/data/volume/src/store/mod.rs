@@ -27,12 +27,13 @@
 //! Invariants
 //! - After a write or a sync that failed every call fails: nothing is tried again. The process should end and open anew.
 //! - A record is in the log until it is in pages that are on disk. A version of a page stays while somebody may read it.
-//! - A torn end of the log is cut off, since it was never confirmed; any other damage is reported, see [`SegmentDamage`]. Damage to
+//! - A torn end of the log is cut off, since it was never confirmed; any other damage is reported, see [`SegmentDataLoss`]. Damage to
 //!   the last second's batches looks like a torn end.
 //! - Memory: the headers of all records in the log, [`SegmentStoreOptions::record_cache_bytes_max`] of their contents, and what waits to
 //!   be written, up to [`QUEUE_BYTES_MAX`].
 
 mod append;
+mod background_throttle;
 mod coalesce;
 mod codec;
 mod copy_and_scrub;
@@ -45,6 +46,7 @@ mod log;
 mod log_entry;
 mod log_file_parser;
 mod log_files;
+mod log_reclamation;
 mod open;
 mod options;
 mod page_store;
@@ -53,26 +55,24 @@ mod readable_lsns;
 mod record_cache;
 mod replay;
 mod scrub_log;
-mod segment;
 mod segment_clone;
+mod segment_index;
 mod segment_store;
 mod sync_progress;
-mod throttle;
-mod truncate;
 
 #[cfg(test)]
 mod tests;
 
+pub use background_throttle::BackgroundThrottleSuspension;
 pub(crate) use codec::{get_record, put_record};
 pub use copy_and_scrub::{PageCopyBatch, ScrubBatchResult};
 pub use error::SegmentStoreError;
 pub use faults::InjectedFaults;
 pub use log_entry::{
-    RecordsAfterLsn, SegmentAtStartup, SegmentDamage, SegmentLsnBounds, SegmentUsage,
+    RecordsAfterLsn, SegmentAtStartup, SegmentDataLoss, SegmentLsnBounds, SegmentUsage,
     StoreLogEntry, StoreLogPosition,
 };
 pub use options::{QUEUE_BYTES_MAX, SegmentStoreOptions};
 pub use readable_lsns::LsnsToRetain;
 pub use scrub_log::scrub_log;
 pub use segment_store::SegmentStore;
-pub use throttle::ThrottleBypassGuard;

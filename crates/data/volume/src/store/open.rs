@@ -10,14 +10,14 @@ use super::codec::{BATCH_HEADER_BYTES, finish_batch};
 use super::cow_layers::CowLayerStack;
 use super::durable_end::read_durable_end;
 use super::error::SegmentStoreError;
-use super::log::{LogResumePoint, LogWriterThread};
+use super::log::{LogAppendResumePoint, LogWriterThread};
 use super::log_entry::SegmentAtStartup;
 use super::log_file_parser::{ParsedLogFileRegion, frames, walk};
 use super::log_files::LogFiles;
 use super::options::SegmentStoreOptions;
 use super::page_store::{PageStore, SegmentMetadata};
-use super::replay::{LogReplayResult, ReplayStartPositions, SegmentReplayState, header_of, replay};
-use super::segment::SegmentStorageState;
+use super::replay::{LogReplayResult, SegmentReplayOffsets, SegmentReplayState, header_of, replay};
+use super::segment_index::OpenSegmentState;
 use super::segment_store::{SegmentStore, SegmentStoreInner, SegmentsById};
 
 impl SegmentStore {
@@ -80,9 +80,9 @@ impl SegmentStore {
 pub(super) fn read_log(
     files: &LogFiles,
     durable_end: u64,
-) -> Result<(LogResumePoint, LogReplayResult, bool), SegmentStoreError> {
+) -> Result<(LogAppendResumePoint, LogReplayResult, bool), SegmentStoreError> {
     let mut tail = seal_tail(files, durable_end)?;
-    let mut replayed = replay(files, tail.end, &ReplayStartPositions::new())?;
+    let mut replayed = replay(files, tail.end, &SegmentReplayOffsets::new())?;
     let damaged = replayed.damaged;
     if !replayed.restarts.is_empty() {
         replayed = replay(files, tail.end, &replayed.restarts)?;
@@ -93,10 +93,13 @@ pub(super) fn read_log(
 
 /// Starts a new log file with a copy of the intact part of the log's last batch. That batch may never have been synced: after a
 /// failed fsync, the page cache still serves it.
-fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<LogResumePoint, SegmentStoreError> {
+fn seal_tail(
+    files: &LogFiles,
+    durable_end: u64,
+) -> Result<LogAppendResumePoint, SegmentStoreError> {
     let Some(newest) = files.starts().last().copied() else {
         let file = files.create(0, 1, &[])?;
-        return Ok(LogResumePoint {
+        return Ok(LogAppendResumePoint {
             file,
             start: 0,
             end: 0,
@@ -149,7 +152,7 @@ fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<LogResumePoint, Segme
         batch.clear();
     }
     let file = files.create(start, next_number, &batch)?;
-    Ok(LogResumePoint {
+    Ok(LogAppendResumePoint {
         file,
         start,
         end: start + batch.len() as u64,
@@ -159,7 +162,7 @@ fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<LogResumePoint, Segme
 
 /// The segments' state, recovered at startup from the log and the page store.
 #[derive(Default)]
-struct RecoveredSegments {
+struct SegmentsRecoveredAtStartup {
     registry: SegmentsById,
     found: Vec<SegmentAtStartup>,
     /// The numbers of the segments whose stored pages are unusable.
@@ -171,8 +174,8 @@ fn join(
     pages: &PageStore,
     mut replayed: LogReplayResult,
     damaged: bool,
-) -> Result<RecoveredSegments, SegmentStoreError> {
-    let mut joined = RecoveredSegments::default();
+) -> Result<SegmentsRecoveredAtStartup, SegmentStoreError> {
+    let mut joined = SegmentsRecoveredAtStartup::default();
     let mut metas = BTreeMap::new();
     for (number, meta) in pages.metas()? {
         let lost = damaged && meta.is_some();
@@ -217,7 +220,7 @@ fn assemble(
     mut building: SegmentReplayState,
     meta: Option<Option<SegmentMetadata>>,
     layers: CowLayerStack,
-) -> Option<(Arc<SegmentStorageState>, SegmentAtStartup)> {
+) -> Option<(Arc<OpenSegmentState>, SegmentAtStartup)> {
     if meta == Some(None) {
         // The segment's metadata is damaged, so it is unknown which pages should exist.
         building.index.clear();
@@ -240,7 +243,7 @@ fn assemble(
     }
     // Note the damage in memory. `heal` writes it to the log later.
     index.damage = damage.map(|damage| (damage, index.damage.map_or(0, |(_, at)| at)));
-    let segment = SegmentStorageState::new(id, number, page_bytes, index, layers, stored_bytes);
+    let segment = OpenSegmentState::new(id, number, page_bytes, index, layers, stored_bytes);
     let counter = segment.as_found();
     Some((Arc::new(segment), counter))
 }

@@ -4,14 +4,14 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use crate::protocol::{Lsn, PageId, RecordLogPosition, RedoRecord, SegmentId};
+use crate::protocol::{Lsn, PageId, RedoRecord, RedoRecordHeader, SegmentId};
 
 use super::codec::{get_encrypted_record, open_frame};
 use super::cow_layers::is_unmoved;
 use super::error::SegmentStoreError;
 use super::log_entry::{RecordsAfterLsn, SegmentLsnBounds, SegmentUsage};
 use super::page_store::{StoredPageVersion, with_zeros};
-use super::segment::{RecordIndexEntry, SegmentStorageState};
+use super::segment_index::{OpenSegmentState, RecordIndexEntry};
 use super::segment_store::SegmentStore;
 
 /// Maximum attempts at a read. It is retried if its data was moved concurrently.
@@ -36,7 +36,7 @@ impl SegmentStore {
     /// One attempt to read a page. None if its data was moved concurrently.
     fn try_read(
         &self,
-        segment: &SegmentStorageState,
+        segment: &OpenSegmentState,
         page: PageId,
         at: Lsn,
     ) -> Result<Option<Bytes>, SegmentStoreError> {
@@ -126,7 +126,7 @@ impl SegmentStore {
         &self,
         segment: &SegmentId,
         above: Lsn,
-    ) -> Result<Vec<RecordLogPosition>, SegmentStoreError> {
+    ) -> Result<Vec<RedoRecordHeader>, SegmentStoreError> {
         let segment = self.segment(segment)?;
         let index = segment.index();
         Ok(index.above(above).map(|slot| slot.header).collect())
@@ -165,7 +165,7 @@ impl SegmentStore {
     /// Reads a stored page version's bytes.
     pub(super) fn content(
         &self,
-        segment: &SegmentStorageState,
+        segment: &OpenSegmentState,
         version: &StoredPageVersion,
     ) -> Result<Bytes, SegmentStoreError> {
         self.log()
@@ -176,7 +176,7 @@ impl SegmentStore {
     /// Reads the log record that an index entry points to; none when its log file was removed meanwhile.
     pub(super) fn record_of(
         &self,
-        segment: &SegmentStorageState,
+        segment: &OpenSegmentState,
         slot: &RecordIndexEntry,
     ) -> Result<Option<RedoRecord>, SegmentStoreError> {
         if let Some(record) = &slot.record {
@@ -213,7 +213,7 @@ impl SegmentStore {
 }
 
 /// Checks that the segment has not been dropped, and still has the page versions for the LSN `at`.
-pub(super) fn check_age(segment: &SegmentStorageState, at: Lsn) -> Result<(), SegmentStoreError> {
+pub(super) fn check_age(segment: &OpenSegmentState, at: Lsn) -> Result<(), SegmentStoreError> {
     let index = segment.index();
     if index.dropped {
         return Err(SegmentStoreError::UnknownSegment(segment.id.clone()));

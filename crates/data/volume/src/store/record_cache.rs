@@ -5,13 +5,13 @@ use std::sync::{Mutex, PoisonError, Weak};
 
 use crate::protocol::Lsn;
 
-use super::segment::SegmentStorageState;
+use super::segment_index::OpenSegmentState;
 
 /// Bytes that a record takes in memory besides its payload, about.
 const RECORD_OVERHEAD_BYTES: u64 = 200;
 
 struct CachedRecord {
-    segment: Weak<SegmentStorageState>,
+    segment: Weak<OpenSegmentState>,
     lsn: Lsn,
     position: u64,
     bytes: u64,
@@ -39,7 +39,7 @@ impl RecordCache {
     /// Registers a log record in the memory cache, for size accounting and later eviction.
     pub(super) fn hold(
         &self,
-        segment: Weak<SegmentStorageState>,
+        segment: Weak<OpenSegmentState>,
         lsn: Lsn,
         position: u64,
         payload: usize,

@@ -10,22 +10,22 @@ use bytes::{Buf, Bytes};
 use crate::protocol::SegmentId;
 
 use super::codec::{
-    FILE_VERSION, LogFileHeader, LogFrame, LogFrameKind, get_create, get_damage, get_discard,
-    get_place,
+    FILE_VERSION, LogFileHeader, LogFrame, SegmentLogFrameKind, get_create, get_damage,
+    get_discard, get_place,
 };
 use super::error::SegmentStoreError;
-use super::log_entry::SegmentDamage;
+use super::log_entry::SegmentDataLoss;
 use super::log_file_parser::{ParsedLogFileRegion, frames, walk};
 use super::log_files::LogFiles;
-use super::segment::{RecordIndexEntry, SegmentRecordIndex};
+use super::segment_index::{RecordIndexEntry, SegmentRecordIndex};
 
 /// For each segment number, the position in the store's log from which startup replays that segment's entries.
-pub(super) type ReplayStartPositions = HashMap<u32, u64>;
+pub(super) type SegmentReplayOffsets = HashMap<u32, u64>;
 
 #[derive(Default)]
 pub(super) struct LogReplayResult {
     pub(super) segments: BTreeMap<u32, SegmentReplayState>,
-    pub(super) restarts: ReplayStartPositions,
+    pub(super) restarts: SegmentReplayOffsets,
     pub(super) next_number: u32,
     /// Whether log replay found any corruption.
     pub(super) damaged: bool,
@@ -40,13 +40,13 @@ pub(super) struct SegmentReplayState {
     pub(super) identity: Option<(SegmentId, u32)>,
     pub(super) index: SegmentRecordIndex,
     /// The corruption that the current log replay found in this segment's frames.
-    pub(super) found: Option<SegmentDamage>,
+    pub(super) found: Option<SegmentDataLoss>,
 }
 
 impl SegmentReplayState {
     pub(super) fn note(&mut self, discards_lost: bool, state_lost: bool) {
         let intact_to = self.index.last();
-        let found = self.found.get_or_insert(SegmentDamage {
+        let found = self.found.get_or_insert(SegmentDataLoss {
             intact_to,
             discards_lost: false,
             state_lost: false,
@@ -56,10 +56,10 @@ impl SegmentReplayState {
     }
 
     /// The segment's total damage: that found in this replay, merged with that recorded in the log earlier.
-    pub(super) fn damage(&self) -> Option<SegmentDamage> {
+    pub(super) fn damage(&self) -> Option<SegmentDataLoss> {
         let reported = self.index.damage.map(|(damage, _)| damage);
         match (reported, self.found) {
-            (Some(reported), Some(found)) => Some(SegmentDamage {
+            (Some(reported), Some(found)) => Some(SegmentDataLoss {
                 intact_to: reported.intact_to.min(found.intact_to),
                 discards_lost: reported.discards_lost || found.discards_lost,
                 state_lost: reported.state_lost || found.state_lost,
@@ -73,7 +73,7 @@ impl SegmentReplayState {
 pub(super) fn replay(
     files: &LogFiles,
     end: u64,
-    restarts: &ReplayStartPositions,
+    restarts: &SegmentReplayOffsets,
 ) -> Result<LogReplayResult, SegmentStoreError> {
     let mut replayed = LogReplayResult::default();
     let starts = files.starts();
@@ -115,7 +115,7 @@ pub(super) fn header_of(
 }
 
 impl LogReplayResult {
-    fn hole(&mut self, position: u64, restarts: &ReplayStartPositions) {
+    fn hole(&mut self, position: u64, restarts: &SegmentReplayOffsets) {
         self.damaged = true;
         self.hole = Some(position);
         for (number, building) in &mut self.segments {
@@ -125,7 +125,7 @@ impl LogReplayResult {
         }
     }
 
-    fn batch(&mut self, position: u64, body: Bytes, restarts: &ReplayStartPositions) {
+    fn batch(&mut self, position: u64, body: Bytes, restarts: &SegmentReplayOffsets) {
         for (at, frame) in frames(position, body) {
             let Some(frame) = frame else {
                 self.hole(at, restarts);
@@ -164,8 +164,8 @@ impl LogReplayResult {
             None => {
                 self.damaged = true;
                 building.note(
-                    frame.kind != LogFrameKind::Record,
-                    frame.kind != LogFrameKind::Record,
+                    frame.kind != SegmentLogFrameKind::Record,
+                    frame.kind != SegmentLogFrameKind::Record,
                 );
             }
         }
@@ -183,17 +183,17 @@ impl SegmentReplayState {
     fn take(
         &mut self,
         at: u64,
-        kind: LogFrameKind,
+        kind: SegmentLogFrameKind,
         len: usize,
         mut payload: Bytes,
     ) -> Option<FrameReplayOutcome> {
         let index = &mut self.index;
         match kind {
-            LogFrameKind::Create => {
+            SegmentLogFrameKind::Create => {
                 self.identity = Some(get_create(payload)?);
                 index.create_at = at;
             }
-            LogFrameKind::State => {
+            SegmentLogFrameKind::State => {
                 // Copy the bytes: a slice would keep the whole file's buffer in memory.
                 index.state = Some(Bytes::copy_from_slice(&payload));
                 index.state_at = at;
@@ -202,7 +202,7 @@ impl SegmentReplayState {
                     found.state_lost = false;
                 }
             }
-            LogFrameKind::Record => {
+            SegmentLogFrameKind::Record => {
                 let (header, page) = get_place(&mut payload)?;
                 if self.found.is_none() {
                     index.insert(RecordIndexEntry {
@@ -214,13 +214,13 @@ impl SegmentReplayState {
                     });
                 }
             }
-            LogFrameKind::Discard => {
+            SegmentLogFrameKind::Discard => {
                 let (above, below_epoch) = get_discard(payload)?;
                 index.discard(above, below_epoch);
             }
-            LogFrameKind::Damage => index.damage = Some((get_damage(payload)?, at)),
-            LogFrameKind::Drop => return Some(FrameReplayOutcome::Dropped),
-            LogFrameKind::Restart => {
+            SegmentLogFrameKind::Damage => index.damage = Some((get_damage(payload)?, at)),
+            SegmentLogFrameKind::Drop => return Some(FrameReplayOutcome::Dropped),
+            SegmentLogFrameKind::Restart => {
                 return Some(FrameReplayOutcome::Restart(payload.try_get_u64_le().ok()?));
             }
         }

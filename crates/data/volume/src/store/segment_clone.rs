@@ -13,7 +13,7 @@ use crate::protocol::{Lsn, Lz4Bytes, PageId, SegmentId};
 use super::cow_layers::CowLayerStack;
 use super::error::SegmentStoreError;
 use super::page_store::{PageStoreBatch, SegmentMetadata, StoredPageVersion};
-use super::segment::SegmentStorageState;
+use super::segment_index::OpenSegmentState;
 use super::segment_store::SegmentStore;
 
 /// The progress of merging a formerly shared copy-on-write layer into a segment's writable layer.
@@ -154,7 +154,7 @@ impl SegmentStore {
 
     fn fold_pages(
         &self,
-        segment: &SegmentStorageState,
+        segment: &OpenSegmentState,
         layers: &CowLayerStack,
         layer: u32,
         from: PageId,
@@ -213,7 +213,7 @@ impl SegmentStore {
     /// caller holds the layering lock and the page write lock. `batch` takes effect once the segment has no page left.
     pub(super) fn empty_layers(
         &self,
-        segment: &SegmentStorageState,
+        segment: &OpenSegmentState,
         mut batch: PageStoreBatch,
     ) -> Result<(), SegmentStoreError> {
         let store = &self.inner.pages;

@@ -11,9 +11,9 @@ use super::error::SegmentStoreError;
 use super::log::{LogWriterThread, StoreLog};
 use super::log_entry::{SegmentAtStartup, StoreLogPosition};
 use super::page_store::PageStore;
-use super::segment::SegmentStorageState;
+use super::segment_index::OpenSegmentState;
 
-pub(super) type SegmentsById = BTreeMap<SegmentId, Arc<SegmentStorageState>>;
+pub(super) type SegmentsById = BTreeMap<SegmentId, Arc<OpenSegmentState>>;
 
 /// The store of one node's segments. It is cheap to clone. Dropping the last clone writes the queued entries, and stops the log's
 /// writer.
@@ -31,7 +31,7 @@ pub(super) struct SegmentStoreInner {
     /// The store's segments. It changes only under the log queue's lock, so its changes have the same order as the log.
     pub(super) registry: RwLock<SegmentsById>,
     /// Deleted segments that may still have rows in the page store.
-    pub(super) dropped: Mutex<Vec<Arc<SegmentStorageState>>>,
+    pub(super) dropped: Mutex<Vec<Arc<OpenSegmentState>>>,
     /// Held while copy-on-write layers change.
     pub(super) layering: Mutex<()>,
     /// A lock that is held while the segment store truncates its log.
@@ -54,7 +54,7 @@ impl SegmentStore {
     pub(super) fn segment(
         &self,
         id: &SegmentId,
-    ) -> Result<Arc<SegmentStorageState>, SegmentStoreError> {
+    ) -> Result<Arc<OpenSegmentState>, SegmentStoreError> {
         self.log().progress.check()?;
         let registry = self.inner.registry.read();
         let registry = registry.unwrap_or_else(PoisonError::into_inner);
@@ -62,13 +62,13 @@ impl SegmentStore {
         found.ok_or_else(|| SegmentStoreError::UnknownSegment(id.clone()))
     }
 
-    pub(super) fn all_segments(&self) -> Vec<Arc<SegmentStorageState>> {
+    pub(super) fn all_segments(&self) -> Vec<Arc<OpenSegmentState>> {
         let registry = self.inner.registry.read();
         let registry = registry.unwrap_or_else(PoisonError::into_inner);
         registry.values().cloned().collect()
     }
 
-    pub(super) fn dropped(&self) -> MutexGuard<'_, Vec<Arc<SegmentStorageState>>> {
+    pub(super) fn dropped(&self) -> MutexGuard<'_, Vec<Arc<OpenSegmentState>>> {
         let dropped = self.inner.dropped.lock();
         dropped.unwrap_or_else(PoisonError::into_inner)
     }

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use quorate_region::transport::BlockingRpcClient;
 
-use crate::layout::SegmentNodeAddress;
 use crate::protocol::{AppendMessage, GroupIndex, Lsn};
+use crate::segment_placement::SegmentNodeAddress;
 use crate::segment_rpc::{APPEND, AppendAck, AppendRequest};
 use crate::writer::outgoing_records::WriterSendState;
 use crate::writer::volume::SharedWriterState;
@@ -24,14 +24,14 @@ const REOPEN_AFTER: Duration = Duration::from_secs(10);
 
 /// A node's dedicated connection (lane), on which committing threads send log records themselves.
 #[derive(Default)]
-pub(super) struct FastPathConnection {
+pub(super) struct CommitFastPathConnection {
     pub(super) free: Option<BlockingRpcClient>,
     is_taken: bool,
     wanted_at: Option<Instant>,
     tried_at: Option<Instant>,
 }
 
-impl FastPathConnection {
+impl CommitFastPathConnection {
     /// Whether a commit has tried to use this node's dedicated fast-path connection within this time.
     pub(super) fn was_wanted(&self, within: Duration) -> bool {
         self.wanted_at.is_some_and(|at| at.elapsed() < within)

@@ -10,11 +10,11 @@ use quorate_base::NodeId;
 use quorate_region::transport::{RpcClient, RpcError};
 
 use crate::hedged_reads::HedgedPageReader;
-use crate::layout::{SegmentNodeAddress, VolumeLayout};
 use crate::protocol::{
-    GroupIndex, Lsn, RecoveryRequest, SealedSegmentReport, SegmentId, SegmentRejection,
+    GroupIndex, Lsn, SealedSegmentReport, SegmentId, SegmentRecoveryRequest, SegmentRejection,
     VolumeEpoch, VolumeId, VolumeRecovery,
 };
+use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
 use crate::segment_rpc::{
     ADOPT, AdoptTruncationsRequest, AppendAck, IS_UNVERIFIED, SEAL, SealRequest, SealResponse,
     SegmentRpcError,
@@ -90,7 +90,7 @@ impl WritableVolume {
             }
             report(opening.progress());
             for (group, copy, wanted) in opening.wanted() {
-                let adopts = matches!(wanted, RecoveryRequest::Adopt(_));
+                let adopts = matches!(wanted, SegmentRecoveryRequest::Adopt(_));
                 let Some(place) = layout.place(group, copy) else {
                     continue;
                 };
@@ -146,13 +146,13 @@ async fn ask(
     caller: Arc<RpcClient>,
     segment: SegmentId,
     place: SegmentNodeAddress,
-    wanted: RecoveryRequest,
+    wanted: SegmentRecoveryRequest,
 ) -> SegmentRecoveryReply {
     let group = segment.group;
     let copy = segment.copy;
     let SegmentNodeAddress { node, address } = &place;
     match wanted {
-        RecoveryRequest::Seal(epochs) => {
+        SegmentRecoveryRequest::Seal(epochs) => {
             let question = SealRequest { segment, epochs };
             let answer = seal(&caller, &place, &question)
                 .await
@@ -165,7 +165,7 @@ async fn ask(
             }
             (group, copy, false, answer)
         }
-        RecoveryRequest::Adopt(adopt) => {
+        SegmentRecoveryRequest::Adopt(adopt) => {
             let tail = adopt.tail;
             let question = AdoptTruncationsRequest { segment, adopt };
             let answer = caller

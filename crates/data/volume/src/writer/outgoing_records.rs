@@ -14,13 +14,13 @@ use bytes::{Bytes, BytesMut};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
-use crate::layout::{SegmentNodeAddress, VolumeLayout};
-use crate::page_cache::PageCache;
+use crate::page_cache::WriterPageCache;
 use crate::page_device::{ConsistencyPointFlag, PageIoError, PageWrite, PageWriteContent};
 use crate::protocol::{
     GroupIndex, Lsn, PageChange, PageId, RedoRecord, VolumeId, WriterStateMachine,
 };
-use crate::writer::fast_path::{FastPathConnection, InFlightFastAppend};
+use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
+use crate::writer::fast_path::{CommitFastPathConnection, InFlightFastAppend};
 use crate::writer::page_delta;
 use crate::writer::resend_buffer::GroupResendBuffer;
 
@@ -40,7 +40,7 @@ pub(super) struct WriterSendState {
     /// The buffered log records of each protection group. Only groups in which some copy lacks records have an entry.
     pub(super) logs: BTreeMap<GroupIndex, GroupResendBuffer>,
     pub(super) senders: BTreeMap<GroupIndex, BTreeMap<SegmentNodeAddress, RecordSenderHandle>>,
-    pub(super) cache: PageCache,
+    pub(super) cache: WriterPageCache,
     /// The error that made the volume permanently unwritable, if any.
     pub(super) ended: Option<PageIoError>,
     pub(super) compresses: bool,
@@ -65,7 +65,7 @@ pub(super) struct RecordSenderHandle {
     pub(super) due: Lsn,
     /// The LSN up to which records were sent, by this task or by the commit fast path.
     pub(super) sent: Lsn,
-    pub(super) lane: FastPathConnection,
+    pub(super) lane: CommitFastPathConnection,
     /// The moving average of the append RPCs' latency to this node.
     pub(super) latency: Duration,
 }
@@ -92,7 +92,7 @@ impl WriterSendState {
             core,
             logs: BTreeMap::new(),
             senders: BTreeMap::new(),
-            cache: PageCache::new(cached_pages_max),
+            cache: WriterPageCache::new(cached_pages_max),
             ended: None,
             compresses: layout.compresses(),
             payload_bytes: 0,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use crate::hedged_reads::{PAGES_MAX, PageReadLsns};
-use crate::page_cache::PageCache;
+use crate::page_cache::WriterPageCache;
 use crate::page_device::PageIoError;
 use crate::protocol::{GroupIndex, PageId};
 use crate::writer::volume::WritableVolume;
@@ -14,8 +14,9 @@ impl WritableVolume {
     /// Reads the latest content of pages, including writes that are not yet durable.
     pub(super) fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PageIoError> {
         let sizes = self.shared.reading.sizes();
-        let memory =
-            |with_cache: &mut dyn FnMut(&mut PageCache)| with_cache(&mut self.shared.lock().cache);
+        let memory = |with_cache: &mut dyn FnMut(&mut WriterPageCache)| {
+            with_cache(&mut self.shared.lock().cache)
+        };
         let polled = self.shared.ahead.poll(pages, sizes, memory);
         let mut found = polled.found;
         let of_others = polled.others.first();

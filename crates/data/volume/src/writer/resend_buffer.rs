@@ -74,11 +74,11 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::protocol::{PageChange, PageId, RecordLogPosition, VolumeEpoch};
+    use crate::protocol::{PageChange, PageId, RedoRecordHeader, VolumeEpoch};
 
     fn record(lsn: u64, bytes: usize) -> RedoRecord {
         RedoRecord {
-            header: RecordLogPosition {
+            header: RedoRecordHeader {
                 lsn: Lsn(lsn),
                 previous: Lsn(lsn - 1),
                 epoch: VolumeEpoch(1),

@@ -13,15 +13,15 @@ use tokio::time::MissedTickBehavior;
 
 use quorate_region::transport::RpcError;
 
-use crate::layout::SegmentNodeAddress;
 use crate::page_device::PageIoError;
 use crate::protocol::{
     AdoptTruncationsMessage, AppendMessage, GroupIndex, Lsn, SegmentId, SegmentRejection, VolumeId,
 };
+use crate::segment_placement::SegmentNodeAddress;
 use crate::segment_rpc::{
     ADOPT, APPEND, AdoptTruncationsRequest, AppendAck, AppendRequest, SegmentRpcError,
 };
-use crate::writer::fast_path::FastPathConnection;
+use crate::writer::fast_path::CommitFastPathConnection;
 use crate::writer::outgoing_records::RecordSenderHandle;
 use crate::writer::volume::SharedWriterState;
 
@@ -42,7 +42,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 type AppendRpcResult = Result<Vec<AppendAck>, RpcError>;
 
 /// An append's reply, and each copy's known position when the append was sent.
-type CompletedAppend = (AppendRpcResult, Vec<Lsn>);
+type AppendReplyWithPositions = (AppendRpcResult, Vec<Lsn>);
 
 struct RecordSenderTask {
     shared: Arc<SharedWriterState>,
@@ -88,7 +88,7 @@ pub(super) fn arrange(shared: &Arc<SharedWriterState>) {
                     task,
                     due: Lsn(0),
                     sent: Lsn(0),
-                    lane: FastPathConnection::default(),
+                    lane: CommitFastPathConnection::default(),
                     latency: Duration::ZERO,
                 }
             });
@@ -98,7 +98,7 @@ pub(super) fn arrange(shared: &Arc<SharedWriterState>) {
 
 impl RecordSenderTask {
     async fn run(mut self) {
-        let mut calls: JoinSet<CompletedAppend> = JoinSet::new();
+        let mut calls: JoinSet<AppendReplyWithPositions> = JoinSet::new();
         let mut opening = JoinSet::new();
         let mut beat = tokio::time::interval(HEARTBEAT);
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -216,7 +216,7 @@ impl RecordSenderTask {
         })
     }
 
-    fn send(&mut self, calls: &mut JoinSet<CompletedAppend>, append: AppendRequest) {
+    fn send(&mut self, calls: &mut JoinSet<AppendReplyWithPositions>, append: AppendRequest) {
         self.announced = Some((append.append.complete.vdl, Instant::now()));
         let shared = self.shared.clone();
         let place = self.place.clone();
@@ -245,7 +245,11 @@ impl RecordSenderTask {
 
     /// Processes a node's response to an append RPC. `alone` says that no other RPC was in flight. Returns false if sending must
     /// restart from the acknowledged position.
-    async fn on_append_response(&self, (answer, before): CompletedAppend, alone: bool) -> bool {
+    async fn on_append_response(
+        &self,
+        (answer, before): AppendReplyWithPositions,
+        alone: bool,
+    ) -> bool {
         let answers = match answer {
             Ok(answers) if answers.len() == self.copies.len() => answers,
             Ok(_) => return false,

@@ -21,12 +21,12 @@ use tokio::task::AbortHandle;
 use quorate_region::transport::RpcClient;
 
 use crate::hedged_reads::HedgedPageReader;
-use crate::layout::VolumeLayout;
 use crate::page_device::{
     ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent,
 };
 use crate::protocol::{GroupIndex, GroupMembership, Lsn, PageId, WriterStateMachine};
 use crate::read_ahead::ReadAhead;
+use crate::segment_placement::VolumeLayout;
 use crate::writer::outgoing_records::WriterSendState;
 use crate::writer::send;
 

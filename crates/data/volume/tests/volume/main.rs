@@ -4,10 +4,10 @@
 #![allow(clippy::unwrap_used)]
 
 mod clones;
+mod durability_and_repair;
 mod fast_path;
-mod images;
-mod page_holders;
-mod quorum;
-mod redo;
+mod log_only_segments;
+mod point_in_time_restore;
+mod snapshot_page_copy;
 mod support;
 mod views;

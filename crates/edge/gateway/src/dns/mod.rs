@@ -29,7 +29,7 @@ const FIRST_POLL: Duration = Duration::from_secs(2);
 /// The mechanism by which a host resolves the endpoints' names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum ResolverMechanism {
+pub enum EndpointNameResolution {
     /// The host's resolver forwards queries for endpoint names to Quorate's DNS server.
     Resolver,
     /// The host resolves endpoint names from this hosts file, as in `/etc/hosts`, which the gateway keeps up to date.
@@ -38,7 +38,7 @@ pub enum ResolverMechanism {
 
 /// Starts the DNS server for a relay's endpoints, and has the relay advertise names while this host resolves them.
 ///
-/// `note` is the file that records the host's [`ResolverMechanism`], once DNS is set up. Returns the DNS server's address.
+/// `note` is the file that records the host's [`EndpointNameResolution`], once DNS is set up. Returns the DNS server's address.
 ///
 /// # Errors
 /// The outer error if the port for delegated zones is taken. The inner one if the other is; the hosts file is maintained all the

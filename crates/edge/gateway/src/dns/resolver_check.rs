@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use super::ResolverMechanism;
+use super::EndpointNameResolution;
 use super::hosts_file;
 use super::name_table::DnsNameTable;
 
@@ -28,7 +28,7 @@ pub(super) struct HostResolverMonitor {
     misses: u32,
     polls: u32,
     /// How this host resolves the endpoints' DNS names, as of the last poll.
-    way: Option<ResolverMechanism>,
+    way: Option<EndpointNameResolution>,
     /// The last poll's error, kept so that it is logged once.
     trouble: Option<String>,
 }
@@ -82,16 +82,16 @@ impl HostResolverMonitor {
     fn update_hosts_file(&mut self) -> io::Result<bool> {
         let before = std::mem::replace(&mut self.way, read(&self.note)?);
         match &self.way {
-            Some(ResolverMechanism::Hosts(file)) => {
+            Some(EndpointNameResolution::Hosts(file)) => {
                 let mut all = self.names.relay.names();
                 all.insert(self.names.probe.clone(), self.names.config.listen.ip());
                 hosts_file::keep(file, &all)?;
             }
-            Some(ResolverMechanism::Resolver) => {}
+            Some(EndpointNameResolution::Resolver) => {}
             None => {
                 // The DNS setup was just removed together with Quorate's hosts entries. Remove them again, since this task may have
                 // rewritten them meanwhile.
-                if let Some(ResolverMechanism::Hosts(file)) = before {
+                if let Some(EndpointNameResolution::Hosts(file)) = before {
                     hosts_file::remove_hosts(&file)?;
                 }
             }
@@ -110,7 +110,7 @@ fn report(names: &DnsNameTable, found: bool) {
 }
 
 /// Reads this host's recorded DNS setup, if any.
-fn read(note: &Path) -> io::Result<Option<ResolverMechanism>> {
+fn read(note: &Path) -> io::Result<Option<EndpointNameResolution>> {
     match std::fs::read(note) {
         Ok(text) => Ok(Some(serde_json::from_slice(&text)?)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 use quorate_base::Epoch;
-use quorate_control::{Catalog, Endpoint, EndpointProtocol, Txn};
+use quorate_control::{Catalog, Endpoint, RelayedProtocol, Txn};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::timeout;
@@ -56,7 +56,7 @@ impl DnsFixture {
             at: serde_json::from_str(at).unwrap(),
             targets: Vec::new(),
             epoch: Epoch::FIRST,
-            protocol: EndpointProtocol::Opaque,
+            protocol: RelayedProtocol::Opaque,
             cluster: None,
             draining: Vec::new(),
             direct: false,

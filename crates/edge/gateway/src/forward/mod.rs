@@ -5,13 +5,13 @@
 //! - The client's key, signature, session token and cookies are never forwarded. Each call is signed again with the upstream
 //!   endpoint's key.
 
-mod forwarder;
-mod subnets;
+mod aws_call_forwarder;
+mod ec2_subnet_lookup;
+mod request_rewriting;
 mod upload;
-mod upstream;
 mod webhook;
 
-pub(crate) use forwarder::ForwardedBody;
-pub use forwarder::{AwsCallForwarder, DEFAULT};
-pub use upstream::{UpstreamAccessKey, UpstreamEndpoint, parse_url};
+pub(crate) use aws_call_forwarder::UpstreamRequestBody;
+pub use aws_call_forwarder::{AwsCallForwarder, DEFAULT};
+pub use request_rewriting::{UpstreamAccessKey, UpstreamAwsEndpoint, parse_url};
 pub use webhook::Webhook;

@@ -8,7 +8,7 @@ use hyper::body::{Body, Frame, Incoming};
 
 use quorate_wire::sigv4::PayloadVerifier;
 
-pub(super) type BodyError = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type UploadStreamError = Box<dyn std::error::Error + Send + Sync>;
 
 pub(super) struct StreamedUpload {
     pub(super) body: Incoming,
@@ -18,12 +18,12 @@ pub(super) struct StreamedUpload {
 
 impl Body for StreamedUpload {
     type Data = Bytes;
-    type Error = BodyError;
+    type Error = UploadStreamError;
 
     fn poll_frame(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, UploadStreamError>>> {
         let StreamedUpload { body, payload } = self.get_mut();
         while let Some(checked) = payload {
             let passing = match ready!(Pin::new(&mut *body).poll_frame(context)) {

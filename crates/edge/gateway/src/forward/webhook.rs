@@ -9,7 +9,7 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 
-use super::forwarder::tls;
+use super::aws_call_forwarder::tls;
 
 /// One webhook.
 pub struct Webhook(Uri);

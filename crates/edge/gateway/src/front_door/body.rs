@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
@@ -27,7 +27,7 @@ pub(crate) async fn read(
     bytes_max: u32,
     config: &FrontDoorConfig,
     space: &Arc<Semaphore>,
-) -> Result<BufferedBody, ApiListenerError> {
+) -> Result<BufferedBody, ApiRequestRejection> {
     if body.is_end_stream() {
         return Ok(BufferedBody {
             bytes: Bytes::new(),

@@ -10,29 +10,29 @@
 //! - Every buffer and wait has a bound in `FrontDoorConfig`.
 //! - An unauthenticated client cannot starve others, either by holding connections or by sending endless bodies.
 
-mod backends;
 mod body;
 mod browser_pages;
 mod config;
 mod connection_slots;
 mod health_and_metrics;
 mod request_handler;
-mod reset;
 mod responses;
 mod route;
 mod server;
+mod swappable_services;
 mod test_mode;
+mod test_mode_reset;
 mod tls;
 mod uncancellable;
 
 #[cfg(test)]
 mod tests;
 
-pub use backends::{ApiBackendSwitch, ApiBackends};
 pub use browser_pages::{BrowserPages, BrowserResponseBody};
 pub use config::FrontDoorConfig;
 pub use health_and_metrics::MetricsPage;
 pub use quorate_iam::AdminAccessKeyRecord;
 pub use server::FrontDoor;
-pub use test_mode::{AccessKeyResetFn, RESET_PATH, TestMode};
+pub use swappable_services::{ApiBackendSwitch, ApiBackends};
+pub use test_mode::{DeleteAccessKeyTablesFn, RESET_PATH, TestMode};
 pub use tls::{CertificateError, ListenerTls};

@@ -10,17 +10,17 @@ use http::request::Parts;
 use http::{HeaderValue, Request, Response};
 use http_body_util::Either;
 use hyper::body::Incoming;
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::sigv4::{CredentialScope, SignatureVerifier};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::front_door::backends::{ApiBackendSwitch, ApiBackends};
 use crate::front_door::browser_pages::BrowserResponseBody;
 use crate::front_door::config::FrontDoorConfig;
 use crate::front_door::connection_slots::ConnectionSlotGuard;
-use crate::front_door::reset::{is_reset, reset};
 use crate::front_door::route::ApiRequest;
+use crate::front_door::swappable_services::{ApiBackendSwitch, ApiBackends};
+use crate::front_door::test_mode_reset::{is_reset, reset};
 use crate::front_door::{body, health_and_metrics, responses};
 
 const REQUEST_ID: &str = "x-amzn-requestid";
@@ -66,7 +66,7 @@ impl ApiListenerState {
         slot: Arc<ConnectionSlotGuard>,
         parts: Parts,
         body: Incoming,
-    ) -> Result<ApiHttpResponse, ApiListenerError> {
+    ) -> Result<ApiHttpResponse, ApiRequestRejection> {
         let backends = timeout(self.config.answer_timeout(), self.switch.backends()).await;
         let backends = backends.map_err(|_| responses::not_ready())?;
         let runtime = backends.test_mode.as_ref().map(|mode| mode.runtime.clone());
@@ -95,7 +95,7 @@ impl ApiListenerState {
         slot: &ConnectionSlotGuard,
         parts: Parts,
         body: Incoming,
-    ) -> Result<ApiHttpResponse, ApiListenerError> {
+    ) -> Result<ApiHttpResponse, ApiRequestRejection> {
         let target = target_of(&parts);
         if let Some(browser) = &backends.browser
             && !parts.headers.contains_key(AUTHORIZATION)

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::header::{CONNECTION, CONTENT_TYPE, HeaderValue};
 use http::{Response, StatusCode};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 
 /// Builds a complete, unstreamed response with the given content type.
 pub(crate) fn whole(
@@ -19,7 +19,7 @@ pub(crate) fn whole(
 }
 
 /// An error in the form of AWS's Query protocol, for requests of which no service is known.
-pub(crate) fn generic_error(request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+pub(crate) fn generic_error(request_id: &str, error: &ApiRequestRejection) -> Response<Bytes> {
     let side = if error.status.is_server_error() {
         "Receiver"
     } else {
@@ -61,8 +61,8 @@ fn escape(text: &str) -> String {
 }
 
 /// 413 for a request body above the size limit.
-pub(crate) fn too_large(bytes_max: u32) -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn too_large(bytes_max: u32) -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::PAYLOAD_TOO_LARGE,
         code: "RequestEntityTooLarge",
         message: format!("The request body is larger than {bytes_max} bytes."),
@@ -70,8 +70,8 @@ pub(crate) fn too_large(bytes_max: u32) -> ApiListenerError {
 }
 
 /// 408 for a request whose headers or body did not arrive in time.
-pub(crate) fn too_slow(what: &str) -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn too_slow(what: &str) -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::REQUEST_TIMEOUT,
         code: "RequestTimeout",
         message: format!("The request's {what} did not arrive in time."),
@@ -79,8 +79,8 @@ pub(crate) fn too_slow(what: &str) -> ApiListenerError {
 }
 
 /// 400 for a body that broke off.
-pub(crate) fn broken_body() -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn broken_body() -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::BAD_REQUEST,
         code: "IncompleteBody",
         message: String::from("The request body could not be read to its end."),
@@ -88,8 +88,8 @@ pub(crate) fn broken_body() -> ApiListenerError {
 }
 
 /// 503 when the memory budget for request bodies is exhausted.
-pub(crate) fn overloaded() -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn overloaded() -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::SERVICE_UNAVAILABLE,
         code: "ServiceUnavailable",
         message: String::from("Too many requests are being read; try again."),
@@ -97,8 +97,8 @@ pub(crate) fn overloaded() -> ApiListenerError {
 }
 
 /// 503 for a connection above the connection limit.
-pub(crate) fn too_many_connections() -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn too_many_connections() -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::SERVICE_UNAVAILABLE,
         code: "ServiceUnavailable",
         message: String::from("Too many connections have requests in progress; try again."),
@@ -106,8 +106,8 @@ pub(crate) fn too_many_connections() -> ApiListenerError {
 }
 
 /// 503 for a service that took too long. The request may still take effect.
-pub(crate) fn no_answer() -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn no_answer() -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::SERVICE_UNAVAILABLE,
         code: "ServiceUnavailable",
         message: String::from("The service did not answer in time."),
@@ -115,8 +115,8 @@ pub(crate) fn no_answer() -> ApiListenerError {
 }
 
 /// 500 for a service that stopped in the middle of a call.
-pub(crate) fn internal_failure() -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn internal_failure() -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::INTERNAL_SERVER_ERROR,
         code: "InternalFailure",
         message: String::from(
@@ -126,8 +126,8 @@ pub(crate) fn internal_failure() -> ApiListenerError {
 }
 
 /// 503 while the region starts or is reset.
-pub(crate) fn not_ready() -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn not_ready() -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::SERVICE_UNAVAILABLE,
         code: "ServiceUnavailable",
         message: String::from("The region is starting or being reset; try again."),
@@ -135,8 +135,8 @@ pub(crate) fn not_ready() -> ApiListenerError {
 }
 
 /// 403 for a reset request outside test mode.
-pub(crate) fn no_reset() -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn no_reset() -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::FORBIDDEN,
         code: "AccessDenied",
         message: String::from("Only a region of `quorate up --test` can be reset."),
@@ -144,8 +144,8 @@ pub(crate) fn no_reset() -> ApiListenerError {
 }
 
 /// 403 for a signature whose credential scope has an invalid region name.
-pub(crate) fn unknown_region(region: &str) -> ApiListenerError {
-    ApiListenerError {
+pub(crate) fn unknown_region(region: &str) -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::FORBIDDEN,
         code: "SignatureDoesNotMatch",
         message: format!(

@@ -11,18 +11,18 @@ use hyper::body::Incoming;
 use quorate_base::{RegionName, UnixMillis};
 use quorate_iam::{AuthenticatedCaller, IamError, ResolvedAccessKey};
 use quorate_wire::call_permissions::SecureTransportMarker;
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::protocol::AwsWireProtocol;
-use quorate_wire::service::{AuthenticatedApiCall, AwsService, CallHandlingSide};
+use quorate_wire::service::{AuthenticatedApiCall, AwsService, LocalOrUpstreamHandling};
 use quorate_wire::sigv4::{CredentialScope, SignedRequest, session_token};
 use serde_json::Value;
 
-use crate::forward::ForwardedBody;
-use crate::front_door::backends::ApiBackends;
+use crate::forward::UpstreamRequestBody;
 use crate::front_door::body::{self, BufferedBody};
 use crate::front_door::connection_slots::ConnectionSlotGuard;
 use crate::front_door::request_handler::{ApiHttpResponse, ApiListenerState, reply};
 use crate::front_door::responses;
+use crate::front_door::swappable_services::ApiBackends;
 use crate::front_door::test_mode::refuse_foreign_pages;
 use crate::front_door::uncancellable::{PanicError, UncancellableFuture};
 
@@ -105,7 +105,7 @@ impl ApiRequest<'_> {
         config.body_bytes_max
     }
 
-    async fn stream(&self, body: Incoming) -> Result<ApiHttpResponse, ApiListenerError> {
+    async fn stream(&self, body: Incoming) -> Result<ApiHttpResponse, ApiRequestRejection> {
         let caller = self.claimed.map(|_| self.admit(b"")).transpose()?;
         if caller
             .as_ref()
@@ -127,7 +127,7 @@ impl ApiRequest<'_> {
             .state
             .verifier
             .payload(self.target, &self.parts.headers, secret)?;
-        let body = ForwardedBody::Streamed(body, Box::new(payload));
+        let body = UpstreamRequestBody::Streamed(body, Box::new(payload));
         match &caller {
             Some(admitted) => {
                 self.forward(admitted, &self.call_of(admitted, Bytes::new()), body)
@@ -156,7 +156,7 @@ impl ApiRequest<'_> {
         }
     }
 
-    async fn serve(&self, held: BufferedBody) -> Result<ApiHttpResponse, ApiListenerError> {
+    async fn serve(&self, held: BufferedBody) -> Result<ApiHttpResponse, ApiRequestRejection> {
         let admitted = self.admit(&held.bytes)?;
         let scope = &admitted.scope;
         if scope.is_object_storage() {
@@ -175,16 +175,20 @@ impl ApiRequest<'_> {
             .filter(|_| forwarder.serves(&scope.service))
             .map(|service| service.side(&call));
         match (service, side) {
-            (None, _) | (_, Some(CallHandlingSide::There)) => {
+            (None, _) | (_, Some(LocalOrUpstreamHandling::There)) => {
                 // Boxed, to keep the futures of item requests small.
-                Box::pin(self.forward(&admitted, &call, ForwardedBody::Whole(held.bytes.clone())))
-                    .await
+                Box::pin(self.forward(
+                    &admitted,
+                    &call,
+                    UpstreamRequestBody::Whole(held.bytes.clone()),
+                ))
+                .await
             }
-            (Some(service), None | Some(CallHandlingSide::Here)) => self
+            (Some(service), None | Some(LocalOrUpstreamHandling::Here)) => self
                 .call(admitted.caller, service.clone(), call, held)
                 .await
                 .map(reply),
-            (Some(service), Some(CallHandlingSide::Both(list))) => {
+            (Some(service), Some(LocalOrUpstreamHandling::Both(list))) => {
                 let body = call.body.clone();
                 let ours = self
                     .call(admitted.caller, service.clone(), call, held)
@@ -202,8 +206,8 @@ impl ApiRequest<'_> {
         &self,
         admitted: &AuthenticatedClient,
         call: &AuthenticatedApiCall,
-        body: ForwardedBody,
-    ) -> Result<ApiHttpResponse, ApiListenerError> {
+        body: UpstreamRequestBody,
+    ) -> Result<ApiHttpResponse, ApiRequestRejection> {
         let ApiBackends {
             gate, forwarder, ..
         } = self.backends;
@@ -235,7 +239,7 @@ impl ApiRequest<'_> {
         }
     }
 
-    fn admit(&self, body: &[u8]) -> Result<AuthenticatedClient, ApiListenerError> {
+    fn admit(&self, body: &[u8]) -> Result<AuthenticatedClient, ApiRequestRejection> {
         let admitted = self.admit_to_tests().unwrap_or_else(|| self.verify(body));
         if let (Err(error), Some(scope)) = (&admitted, self.claimed) {
             self.backends.gate.note_unauthenticated(
@@ -249,7 +253,7 @@ impl ApiRequest<'_> {
         admitted
     }
 
-    fn verify(&self, body: &[u8]) -> Result<AuthenticatedClient, ApiListenerError> {
+    fn verify(&self, body: &[u8]) -> Result<AuthenticatedClient, ApiRequestRejection> {
         let request = SignedRequest {
             method: &self.parts.method,
             target: self.target,
@@ -281,7 +285,7 @@ impl ApiRequest<'_> {
     }
 
     /// Admits a request without a signature check. None outside test mode, and for a request that names no service.
-    fn admit_to_tests(&self) -> Option<Result<AuthenticatedClient, ApiListenerError>> {
+    fn admit_to_tests(&self) -> Option<Result<AuthenticatedClient, ApiRequestRejection>> {
         let mode = self.backends.test_mode.as_ref()?;
         let mut scope = match self.claimed {
             Some(scope) => scope.clone(),
@@ -322,7 +326,7 @@ impl ApiRequest<'_> {
         service: Arc<dyn AwsService>,
         call: AuthenticatedApiCall,
         held: BufferedBody,
-    ) -> Result<Response<Bytes>, ApiListenerError> {
+    ) -> Result<Response<Bytes>, ApiRequestRejection> {
         let gate = self.backends.gate.clone();
         let answer = UncancellableFuture::new(async move {
             let response = gate.call(&caller, &*service, call).await;
@@ -354,7 +358,7 @@ impl ApiRequest<'_> {
     }
 
     /// A refusal in the protocol of the service that was asked.
-    fn refuse(&self, error: &ApiListenerError) -> Response<Bytes> {
+    fn refuse(&self, error: &ApiRequestRejection) -> Response<Bytes> {
         let protocol = self
             .claimed
             .map(|scope| AwsWireProtocol::of(&scope.service, self.target, &self.parts.headers));

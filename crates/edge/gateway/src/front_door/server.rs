@@ -11,7 +11,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_base::BoxedFuture;
 use quorate_wire::call_permissions::SecureTransportMarker;
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::sigv4::SignatureVerifier;
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -22,11 +22,11 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::front_door::backends::ApiBackendSwitch;
 use crate::front_door::config::FrontDoorConfig;
 use crate::front_door::connection_slots::{ConnectionSlotGuard, ConnectionSlots};
 use crate::front_door::request_handler::ApiListenerState;
 use crate::front_door::responses;
+use crate::front_door::swappable_services::ApiBackendSwitch;
 use crate::front_door::tls::{self, ListenerTls};
 
 /// Backoff after `accept` fails, as when file descriptors run out.
@@ -281,7 +281,7 @@ async fn serve(
 
 /// Sends an HTTP error response, and closes the connection. The client's input is drained first, because a TCP reset could
 /// otherwise discard the response.
-async fn refuse(mut stream: MaybeTlsStream, why: &ApiListenerError) {
+async fn refuse(mut stream: MaybeTlsStream, why: &ApiRequestRejection) {
     let body = responses::generic_error("-", why).into_body();
     let head = format!(
         "HTTP/1.1 {}\r\ncontent-type: text/xml\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",

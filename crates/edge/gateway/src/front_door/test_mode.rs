@@ -7,7 +7,7 @@ use http::{HeaderMap, StatusCode, Uri};
 use tokio::runtime::Handle;
 
 use quorate_base::{AccountId, RegionName};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 
 /// A `POST` to this path removes all resources.
 pub const RESET_PATH: &str = "/_quorate/reset";
@@ -21,11 +21,11 @@ pub struct TestMode {
     /// The runtime on which test mode's requests run, so that a reset ends them and all tasks that they have started.
     pub runtime: Handle,
     /// The callback that deletes one access key's DynamoDB tables. Set only if each access key has tables of its own.
-    pub reset_key: Option<AccessKeyResetFn>,
+    pub reset_key: Option<DeleteAccessKeyTablesFn>,
 }
 
 /// Removes the tables of one access key.
-pub type AccessKeyResetFn =
+pub type DeleteAccessKeyTablesFn =
     Box<dyn Fn(String) -> quorate_base::BoxedFuture<'static, Result<(), String>> + Send + Sync>;
 
 impl TestMode {
@@ -40,7 +40,7 @@ impl TestMode {
 
 /// Rejects requests from web pages that are not on localhost. Test mode checks no keys, so any page that the user visits could
 /// otherwise call the API.
-pub(crate) fn refuse_foreign_pages(headers: &HeaderMap) -> Result<(), ApiListenerError> {
+pub(crate) fn refuse_foreign_pages(headers: &HeaderMap) -> Result<(), ApiRequestRejection> {
     let is_foreign = match headers.get(ORIGIN) {
         Some(origin) => {
             !Uri::try_from(origin.as_bytes()).is_ok_and(|page| page.host().is_some_and(is_local))
@@ -51,7 +51,7 @@ pub(crate) fn refuse_foreign_pages(headers: &HeaderMap) -> Result<(), ApiListene
             .is_some_and(|site| site == "cross-site"),
     };
     if is_foreign {
-        return Err(ApiListenerError {
+        return Err(ApiRequestRejection {
             status: StatusCode::FORBIDDEN,
             code: "AccessDenied",
             message: String::from(

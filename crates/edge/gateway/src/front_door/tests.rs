@@ -10,7 +10,7 @@ use http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
 use quorate_base::{AccountId, UnixMillis};
 use quorate_control::{Catalog, Txn};
 use quorate_iam::{AdminAccessKeyRecord, Authorizer, PolicyEnforcementMode};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 use quorate_wire::sigv4::{
     CredentialScope, SecretAccessKey, SignatureTimestamp, SignedRequest, sign,
@@ -78,7 +78,7 @@ impl AwsService for EchoService {
         })
     }
 
-    fn refuse(&self, _: &str, error: &ApiListenerError) -> Response<Bytes> {
+    fn refuse(&self, _: &str, error: &ApiRequestRejection) -> Response<Bytes> {
         let mut response = Response::new(Bytes::from(format!("echo refuses: {}", error.code)));
         *response.status_mut() = error.status;
         response
@@ -93,14 +93,14 @@ impl MetricsPage for FakeMetricsPage {
     }
 }
 
-struct TestListener {
+struct TestFrontDoor {
     at: SocketAddr,
     echo: Arc<EchoService>,
     stop: CancellationToken,
     ended: tokio::task::JoinHandle<()>,
 }
 
-async fn start_listener(change: impl FnOnce(&mut FrontDoorConfig)) -> TestListener {
+async fn start_listener(change: impl FnOnce(&mut FrontDoorConfig)) -> TestFrontDoor {
     let mut config = FrontDoorConfig {
         listen: "127.0.0.1:0".parse().unwrap(),
         ..FrontDoorConfig::default()
@@ -118,7 +118,7 @@ async fn start_listener(change: impl FnOnce(&mut FrontDoorConfig)) -> TestListen
     let at = listener.local_addr().unwrap();
     let stop = CancellationToken::new();
     let ended = tokio::spawn(listener.run(stop.clone()));
-    TestListener {
+    TestFrontDoor {
         at,
         echo,
         stop,
@@ -154,7 +154,7 @@ fn signed(service: &str, target: &str, body: &str) -> String {
     )
 }
 
-impl TestListener {
+impl TestFrontDoor {
     async fn open(&self) -> TcpStream {
         TcpStream::connect(self.at).await.unwrap()
     }

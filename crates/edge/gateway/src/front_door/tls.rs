@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 
 /// The first byte of every TLS connection, and of no HTTP request.
 pub(super) const HANDSHAKE: u8 = 0x16;
@@ -92,8 +92,8 @@ pub(super) fn is_local(stream: &TcpStream) -> bool {
     )
 }
 
-pub(super) fn required() -> ApiListenerError {
-    ApiListenerError {
+pub(super) fn required() -> ApiRequestRejection {
+    ApiRequestRejection {
         status: StatusCode::FORBIDDEN,
         code: "TlsRequired",
         message: String::from(

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_base::RegionName;
 use quorate_control::{CatalogError, DecodedTableCache, Endpoint, StoredRecord, View, key_of};
-use quorate_network::{ApiAddress, RegionSourceRestrictions};
+use quorate_network::{ApiAddress, SourceRestrictionsByPort};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::relay::dns_zones::RegionDnsInputs;
@@ -20,7 +20,7 @@ impl RelayState {
     pub(super) async fn follow(self: Arc<RelayState>, region: RegionName, view: View) {
         let own = vec![key_of::<Endpoint>(""), key_of::<ApiAddress>("")];
         let mut wakeup =
-            view.watch(&[own, RegionSourceRestrictions::keys(self.config.services)].concat());
+            view.watch(&[own, SourceRestrictionsByPort::keys(self.config.services)].concat());
         let mut endpoints = DecodedTableCache::default();
         let filter = Arc::<SecurityGroupFilter>::default();
         self.regions()
@@ -34,7 +34,7 @@ impl RelayState {
                 tracing::error!(%region, %error, "the endpoints cannot be read: they stay unchanged");
             }
             // Read the restrictions after the endpoints, so that they cover each of those.
-            match RegionSourceRestrictions::read(&view, self.config.services) {
+            match SourceRestrictionsByPort::read(&view, self.config.services) {
                 Ok(admission) => {
                     if filter.restrict(admission.endpoints, &self.config).await {
                         ids.extend(endpoints.iter().map(|stored| stored.id.clone()));

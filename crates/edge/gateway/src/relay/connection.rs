@@ -5,8 +5,8 @@ use std::net::{SocketAddr, TcpStream as StdStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_cache_front::memcached::{self, DiscoveryNodes};
-use quorate_control::EndpointProtocol;
+use quorate_cache_front::memcached_discovery::{self, DiscoveryNodes};
+use quorate_control::RelayedProtocol;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -78,7 +78,7 @@ async fn carry_inner(
     let stats = &line.shared.stats;
     let counts = (&stats.to_target_bytes, &stats.to_client_bytes);
     let ended = match line.protocol {
-        EndpointProtocol::Memcached => {
+        RelayedProtocol::Memcached => {
             let nodes = || {
                 line.slot.cluster().map(|cluster| DiscoveryNodes {
                     version: cluster.version,
@@ -86,7 +86,7 @@ async fn carry_inner(
                     names: cluster.names,
                 })
             };
-            return memcached::relay(client, backend, nodes, counts).await;
+            return memcached_discovery::relay(client, backend, nodes, counts).await;
         }
         _ => pump(&mut client, &mut backend, counts.0, counts.1).await,
     };
@@ -114,8 +114,8 @@ async fn open<'a>(
     let mut first = [0; CANCEL_BYTES_MAX];
     let mut seen = 0;
     let mut opening = match line.protocol {
-        EndpointProtocol::Postgres => PostgresFirstPacketKind::Unclear,
-        EndpointProtocol::Opaque | EndpointProtocol::Memcached => PostgresFirstPacketKind::Session,
+        RelayedProtocol::Postgres => PostgresFirstPacketKind::Unclear,
+        RelayedProtocol::Opaque | RelayedProtocol::Memcached => PostgresFirstPacketKind::Session,
     };
     let config = &line.shared.config;
     let first_byte = tokio::time::sleep(Duration::from_millis(config.first_byte_ms));
@@ -173,11 +173,11 @@ async fn connect<'a>(
             // Probe before connecting: PostgreSQL rejects a connection that it accepted during recovery, even after recovery has
             // ended.
             let is_ready = match line.protocol {
-                EndpointProtocol::Postgres => {
+                RelayedProtocol::Postgres => {
                     let holds = timeout(limit, slot.readiness.accepts_sessions(address)).await;
                     matches!(holds, Ok(Ok(true)))
                 }
-                EndpointProtocol::Opaque | EndpointProtocol::Memcached => true,
+                RelayedProtocol::Opaque | RelayedProtocol::Memcached => true,
             };
             if !is_ready {
                 return None;

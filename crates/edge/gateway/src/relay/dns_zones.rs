@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use quorate_base::RegionName;
 use quorate_control::{CatalogError, EndpointAddress, NAME_DOMAINS, View, api_name};
-use quorate_network::{ApiAddress, EndpointNaming, RegionHostSettings};
+use quorate_network::{ApiAddress, EndpointHostKind, RegionNetworkSettings};
 
 use crate::relay::config::RelayConfig;
 
@@ -40,10 +40,10 @@ pub(crate) struct RegionDnsInputs {
 
 impl RegionDnsInputs {
     pub(crate) fn read(view: &View, config: &RelayConfig) -> Result<RegionDnsInputs, CatalogError> {
-        let hosts = RegionHostSettings::read(view)?;
+        let hosts = RegionNetworkSettings::read(view)?;
         let delegated = hosts
             .gateways()
-            .filter(|it| it.naming == EndpointNaming::Delegated);
+            .filter(|it| it.naming == EndpointHostKind::Delegated);
         let mut names = RegionDnsInputs {
             gateways: hosts.gateways_by_node(),
             name_servers: delegated.map(|it| it.address).collect(),

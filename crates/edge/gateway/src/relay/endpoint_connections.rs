@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use quorate_base::Epoch;
-use quorate_control::CacheClusterTopology;
+use quorate_control::CacheDiscoveryNodeList;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
@@ -38,7 +38,7 @@ impl EndpointTargetServers {
 pub(crate) struct EndpointConnections {
     targets: watch::Sender<EndpointTargetServers>,
     members: Mutex<ConnectionRegistry>,
-    cluster: Mutex<Option<CacheClusterTopology>>,
+    cluster: Mutex<Option<CacheDiscoveryNodeList>>,
     pub(crate) readiness: PostgresReadinessCache,
     /// The round-robin counter for choosing a target.
     turn: AtomicUsize,
@@ -114,12 +114,12 @@ impl EndpointConnections {
     }
 
     /// The cluster's nodes, as reported to clients.
-    pub(crate) fn cluster(&self) -> Option<CacheClusterTopology> {
+    pub(crate) fn cluster(&self) -> Option<CacheDiscoveryNodeList> {
         let cluster = self.cluster.lock();
         cluster.expect("no holder of the lock panics").clone()
     }
 
-    pub(crate) fn set_cluster(&self, cluster: Option<CacheClusterTopology>) {
+    pub(crate) fn set_cluster(&self, cluster: Option<CacheDiscoveryNodeList>) {
         *self.cluster.lock().expect("no holder of the lock panics") = cluster;
     }
 

@@ -17,9 +17,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_base::{Backoff, Epoch};
-use quorate_control::EndpointProtocol;
+use quorate_control::RelayedProtocol;
 use quorate_steering::{
-    BpfSteeringProgram, LocalTcpSocket, ServerSocketOwner, connections, cut, find_listener,
+    BpfSteeringProgram, LocalTcpSocket, ServerSideSocketOwner, connections, cut, find_listener,
 };
 use tokio::sync::watch;
 
@@ -119,10 +119,10 @@ impl EndpointSteerer<'_> {
         let mut backoff = PROBE_BACKOFF;
         loop {
             let lets_in = match line.protocol {
-                EndpointProtocol::Postgres => {
+                RelayedProtocol::Postgres => {
                     matches!(line.slot.readiness.accepts_sessions(target).await, Ok(true))
                 }
-                EndpointProtocol::Opaque | EndpointProtocol::Memcached => true,
+                RelayedProtocol::Opaque | RelayedProtocol::Memcached => true,
             };
             if lets_in {
                 let found = tokio::task::spawn_blocking(move || find_listener(target)).await;
@@ -190,14 +190,14 @@ fn cut_steered(at: SocketAddr) -> io::Result<u64> {
 /// Cuts the connections to `at` that engines hold, and the unaccepted ones in `waited`. Returns the number cut, and the remaining
 /// unaccepted connections.
 fn cut_those(at: SocketAddr, waited: &[LocalTcpSocket]) -> io::Result<(u64, Vec<LocalTcpSocket>)> {
-    let own = ServerSocketOwner::User(nix::unistd::geteuid().as_raw());
+    let own = ServerSideSocketOwner::User(nix::unistd::geteuid().as_raw());
     let mut count = 0;
     let mut waiting = Vec::new();
     for connection in connections(at)? {
         if connection.owner == own {
             continue;
         }
-        if connection.owner == ServerSocketOwner::Nobody && !waited.contains(&connection) {
+        if connection.owner == ServerSideSocketOwner::Nobody && !waited.contains(&connection) {
             waiting.push(connection);
             continue;
         }

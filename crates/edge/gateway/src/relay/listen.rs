@@ -7,14 +7,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_base::Backoff;
-use quorate_control::EndpointProtocol;
+use quorate_control::RelayedProtocol;
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::relay::connection::relay_connection;
 use crate::relay::kernel_steering::steer;
-use crate::relay::ports::{bind, bind_floating};
+use crate::relay::port_reservations::{bind, bind_floating};
 use crate::relay::source_filter::ConnectionAddresses;
 use crate::relay::state::RelayEndpointState;
 use crate::relay::stats::add;
@@ -175,14 +175,14 @@ fn hand_over(
 }
 
 /// The protocol's "too many connections" error. Empty for an unknown protocol.
-fn refusal(protocol: EndpointProtocol) -> &'static [u8] {
+fn refusal(protocol: RelayedProtocol) -> &'static [u8] {
     match protocol {
         // A PostgreSQL `ErrorResponse`, which a server may send before the client's first message.
-        EndpointProtocol::Postgres => {
+        RelayedProtocol::Postgres => {
             b"E\0\0\0\x41SFATAL\0VFATAL\0C53300\0Mthe endpoint has too many connections\0\0"
         }
-        EndpointProtocol::Memcached => b"ERROR Too many open connections\r\n",
-        EndpointProtocol::Opaque => b"",
+        RelayedProtocol::Memcached => b"ERROR Too many open connections\r\n",
+        RelayedProtocol::Opaque => b"",
     }
 }
 

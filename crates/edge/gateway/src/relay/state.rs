@@ -10,18 +10,18 @@ use std::time::Duration;
 
 use quorate_base::RegionName;
 use quorate_control::{
-    EndpointAddress, EndpointAllocator, EndpointProtocol, View, configuration_alias, endpoint_name,
+    EndpointAddress, EndpointAllocator, RelayedProtocol, View, configuration_alias, endpoint_name,
 };
 use quorate_steering::BpfSteeringProgram;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::local_endpoints::LocalEndpointServer;
+use super::gateway_served_endpoints::LocalEndpointServer;
 use crate::relay::config::RelayConfig;
 use crate::relay::dns_zones::{DnsZonesSnapshot, RegionDnsInputs};
 use crate::relay::endpoint_connections::EndpointConnections;
-use crate::relay::ports::{FLOATING_RESERVATION, PortReservations};
+use crate::relay::port_reservations::{FLOATING_RESERVATION, PendingEndpointListeners};
 use crate::relay::postgres_cancel::PostgresCancelHandler;
 use crate::relay::source_filter::SecurityGroupFilter;
 use crate::relay::stats::{EndpointRelayStatus, RelayStats, RelayStatsSnapshot};
@@ -42,7 +42,7 @@ pub(crate) struct RelayState {
     pub(crate) cancels: Option<Arc<dyn PostgresCancelHandler>>,
     /// The kernel's connection steering; none if it is unsupported or disabled.
     pub(crate) steering: Option<BpfSteeringProgram>,
-    pub(super) reservations: PortReservations,
+    pub(super) reservations: PendingEndpointListeners,
     terminator: Mutex<Option<Arc<dyn LocalEndpointServer>>>,
     lines: Mutex<BTreeMap<(RegionName, String), Arc<RelayEndpointState>>>,
     regions: Mutex<BTreeMap<RegionName, (Arc<SecurityGroupFilter>, RegionDnsInputs)>>,
@@ -60,7 +60,7 @@ pub(crate) struct RelayEndpointState {
     pub(crate) region: RegionName,
     pub(crate) id: String,
     pub(crate) at: EndpointAddress,
-    pub(crate) protocol: EndpointProtocol,
+    pub(crate) protocol: RelayedProtocol,
     pub(crate) slot: EndpointConnections,
     pub(crate) listening: AtomicBool,
     /// Whether the kernel steered connections straight to the database, bypassing the relay.
@@ -113,7 +113,7 @@ impl Relay {
             lanes,
             control: Handle::current(),
             cancels,
-            reservations: PortReservations::default(),
+            reservations: PendingEndpointListeners::default(),
             lines: Mutex::default(),
             regions: Mutex::default(),
             terminator: Mutex::default(),

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use quorate_base::{Epoch, RegionName};
 use quorate_control::{
-    BoxedFuture, CacheClusterTopology, Catalog, Endpoint, EndpointAllocator, EndpointProtocol, Txn,
+    BoxedFuture, CacheDiscoveryNodeList, Catalog, Endpoint, EndpointAllocator, RelayedProtocol, Txn,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -34,9 +34,9 @@ struct RelayFixture {
     _stop: DropGuard,
 }
 
-type DeliveredCancel = (String, RegionName, SocketAddr, Vec<u8>);
+type RecordedCancelRequest = (String, RegionName, SocketAddr, Vec<u8>);
 
-struct RecordingCancelHandler(mpsc::UnboundedSender<DeliveredCancel>);
+struct RecordingCancelHandler(mpsc::UnboundedSender<RecordedCancelRequest>);
 
 impl PostgresCancelHandler for RecordingCancelHandler {
     fn deliver<'a>(
@@ -100,13 +100,13 @@ fn world(
 
 impl RelayFixture {
     async fn set(&self, port: u16, target: Option<SocketAddr>, epoch: u64) {
-        self.set_as(EndpointProtocol::Opaque, port, target, epoch)
+        self.set_as(RelayedProtocol::Opaque, port, target, epoch)
             .await;
     }
 
     async fn set_as(
         &self,
-        protocol: EndpointProtocol,
+        protocol: RelayedProtocol,
         port: u16,
         target: Option<SocketAddr>,
         epoch: u64,
@@ -129,7 +129,7 @@ impl RelayFixture {
             at: port.into(),
             targets: targets.to_vec(),
             epoch: Epoch(1),
-            protocol: EndpointProtocol::Opaque,
+            protocol: RelayedProtocol::Opaque,
             cluster: None,
             draining: Vec::new(),
             direct: false,
@@ -148,7 +148,7 @@ impl RelayFixture {
     }
 
     /// An endpoint in front of a fresh listener that plays the database.
-    async fn endpoint(&self, protocol: EndpointProtocol) -> (u16, TcpListener) {
+    async fn endpoint(&self, protocol: RelayedProtocol) -> (u16, TcpListener) {
         let database = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = self.reserve(0).unwrap();
         let at = database.local_addr().unwrap();
@@ -227,7 +227,7 @@ async fn ended(stream: &mut TcpStream) -> bool {
 #[tokio::test]
 async fn bytes_flow_both_ways_and_a_half_close_is_passed_on() {
     let world = world(|_| {}, None);
-    let (port, database) = world.endpoint(EndpointProtocol::Opaque).await;
+    let (port, database) = world.endpoint(RelayedProtocol::Opaque).await;
     let mut client = client(port).await;
     let mut server = accepted(&database).await;
     client.write_all(b"question").await.unwrap();
@@ -248,7 +248,7 @@ async fn bytes_flow_both_ways_and_a_half_close_is_passed_on() {
 async fn a_reader_that_stops_stops_the_writer() {
     const TOTAL: u64 = 256 * 1024 * 1024;
     let world = world(|_| {}, None);
-    let (port, database) = world.endpoint(EndpointProtocol::Opaque).await;
+    let (port, database) = world.endpoint(RelayedProtocol::Opaque).await;
     let mut client = client(port).await;
     let mut server = accepted(&database).await;
     let writing = tokio::spawn(async move {
@@ -293,7 +293,7 @@ async fn a_reader_that_stops_stops_the_writer() {
 #[tokio::test]
 async fn a_change_of_epoch_cuts_what_hangs_on_the_old_target() {
     let world = world(|_| {}, None);
-    let (port, old) = world.endpoint(EndpointProtocol::Opaque).await;
+    let (port, old) = world.endpoint(RelayedProtocol::Opaque).await;
     let mut before = client(port).await;
     let mut server = accepted(&old).await;
     before.write_all(b"x").await.unwrap();
@@ -321,7 +321,7 @@ async fn a_change_of_epoch_cuts_what_hangs_on_the_old_target() {
 #[tokio::test]
 async fn a_target_that_refuses_is_tried_until_it_takes_the_connection() {
     let world = world(|_| {}, None);
-    let (port, database) = world.endpoint(EndpointProtocol::Opaque).await;
+    let (port, database) = world.endpoint(RelayedProtocol::Opaque).await;
     let at = database.local_addr().unwrap();
     drop(database);
     let mut client = client(port).await;
@@ -334,7 +334,7 @@ async fn a_target_that_refuses_is_tried_until_it_takes_the_connection() {
 #[tokio::test]
 async fn a_wait_without_a_target_has_an_end() {
     let world = world(|c| c.wait_ms = 150, None);
-    let (port, _database) = world.endpoint(EndpointProtocol::Opaque).await;
+    let (port, _database) = world.endpoint(RelayedProtocol::Opaque).await;
     world.set(port, None, 2).await;
     let turned = || world.relay.endpoints().iter().any(|e| e.epoch == Epoch(2));
     until("turned", turned).await;
@@ -347,7 +347,7 @@ async fn a_wait_without_a_target_has_an_end() {
 #[tokio::test]
 async fn an_endpoint_that_goes_cuts_its_connections_and_frees_its_port() {
     let world = world(|_| {}, None);
-    let (port, database) = world.endpoint(EndpointProtocol::Opaque).await;
+    let (port, database) = world.endpoint(RelayedProtocol::Opaque).await;
     let mut client = client(port).await;
     let _server = accepted(&database).await;
     world
@@ -367,7 +367,7 @@ async fn a_session_connects_only_after_postgresql_has_recovered() {
     const ASKS_FOR_PASSWORD: &[u8] = b"R\0\0\0\x17";
     const SSL_REQUEST: &[u8] = &[0, 0, 0, 8, 4, 210, 22, 47];
     let world = world(|c| c.connect_ms = 20_000, None);
-    let (port, database) = world.endpoint(EndpointProtocol::Postgres).await;
+    let (port, database) = world.endpoint(RelayedProtocol::Postgres).await;
     let mut client = client(port).await;
     client.write_all(SSL_REQUEST).await.unwrap();
     for answer in [RECOVERING, ASKS_FOR_PASSWORD] {
@@ -382,7 +382,7 @@ async fn a_session_connects_only_after_postgresql_has_recovered() {
 async fn a_cancel_request_goes_to_its_handler_and_not_to_the_database() {
     let (sender, mut receiver) = mpsc::unbounded_channel();
     let world = world(|_| {}, Some(Arc::new(RecordingCancelHandler(sender))));
-    let (port, database) = world.endpoint(EndpointProtocol::Postgres).await;
+    let (port, database) = world.endpoint(RelayedProtocol::Postgres).await;
     let packet = [0, 0, 0, 16, 4, 210, 22, 46, 0, 0, 1, 2, 3, 4, 5, 6];
     let mut canceller = client(port).await;
     canceller.set_nodelay(true).unwrap();
@@ -445,15 +445,15 @@ async fn connections_are_spread_and_only_those_to_a_target_that_went_are_cut() {
 #[tokio::test]
 async fn a_configuration_endpoint_lists_the_nodes_and_relays_other_commands() {
     let world = world(|_| {}, None);
-    let (port, node) = world.endpoint(EndpointProtocol::Memcached).await;
+    let (port, node) = world.endpoint(RelayedProtocol::Memcached).await;
     let at = node.local_addr().unwrap();
     let report = async |version| {
         let endpoint = Endpoint {
             at: port.into(),
             targets: vec![at],
             epoch: Epoch(1),
-            protocol: EndpointProtocol::Memcached,
-            cluster: Some(CacheClusterTopology {
+            protocol: RelayedProtocol::Memcached,
+            cluster: Some(CacheDiscoveryNodeList {
                 version,
                 nodes: vec![at],
                 names: Vec::new(),

@@ -6,7 +6,7 @@ use quorate_archive::ArchiveConfig;
 use quorate_control::RegionSecret;
 
 use super::*;
-use crate::archive_key::BootstrapSecrets;
+use crate::archive_key::FoundingHostSecrets;
 use crate::keys_of_copies;
 
 /// A catalog backup from a released version: number 9 of timeline 42. It has three nodes, a secret, and one former key. Add
@@ -84,7 +84,7 @@ async fn a_released_copy_gives_its_records_authority_and_object_keys() {
     );
     let secret: RegionSecret = catalog.read("folders").unwrap().unwrap();
     assert_eq!(secret.text, "fake secret");
-    let office = BootstrapSecrets::open(&catalog, &key).unwrap();
+    let office = FoundingHostSecrets::open(&catalog, &key).unwrap();
     assert_eq!(office.ca.certificate_pem(), "fake certificate");
     assert_eq!(office.credentials.unwrap().access_key_id, "AKIAFAKE");
     let of_objects = [1, 2].map(|n| fake_key(n).derive(b"catalog").derive(b"objects"));

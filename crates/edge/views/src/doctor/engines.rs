@@ -12,7 +12,7 @@ use quorate_volume_fs::fuse::{MountUnsupportedReason, supported};
 use super::DoctorFinding;
 
 /// A database engine, as `quorate doctor` reports it.
-struct EngineAvailability {
+struct DoctorEngineReport {
     title: &'static str,
     /// The engine's name in `quorate engine list`.
     name: &'static str,
@@ -22,7 +22,7 @@ struct EngineAvailability {
     own: Result<Vec<String>, EngineError>,
 }
 
-impl EngineAvailability {
+impl DoctorEngineReport {
     fn versions(&self, added: &[AddedEngineVersion]) -> Vec<String> {
         let added = added.iter().filter(|one| one.engine == self.name);
         let own = self.own.iter().flatten().cloned();
@@ -34,7 +34,7 @@ impl EngineAvailability {
     /// not.
     fn finding(
         &self,
-        twin: Option<&EngineAvailability>,
+        twin: Option<&DoctorEngineReport>,
         added: &[AddedEngineVersion],
     ) -> DoctorFinding {
         let (title, (package, image)) = (self.title, self.sources);
@@ -68,7 +68,7 @@ impl EngineAvailability {
 
 /// Checks that each engine is installed, and whether CPU and memory limits can be enforced.
 pub fn engines(layout: &DataFolder, config: &InstallationConfig) -> Vec<DoctorFinding> {
-    let engine = |title, name, sources, own| EngineAvailability {
+    let engine = |title, name, sources, own| DoctorEngineReport {
         title,
         name,
         sources,

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, StoredRecord, View};
-use quorate_dynamodb::model::{BackupState, TableBackupOrigin, TableBackupRecord};
-use quorate_rds::clusters::backup as cluster_backup;
+use quorate_dynamodb::model::{BackupState, TableBackupKind, TableBackupRecord};
+use quorate_rds::clusters::backup_roles as cluster_backup;
 use quorate_rds::clusters::model::{Cluster, ClusterContinuousBackup, ClusterSnapshot};
 use quorate_rds::decide::backup::{automated_of, restorable_to};
 use quorate_rds::model::{Instance, InstanceContinuousBackup, Snapshot, cluster_named};
 
-use crate::metrics::resources::is_at_rest;
+use crate::metrics::database_availability::is_at_rest;
 
 /// The backups of one resource.
 #[derive(Default)]
@@ -30,7 +30,7 @@ pub(super) fn backups(view: &View, now: UnixMillis) -> Result<BackupHealthMap, C
     of_clusters(view, now, &mut all)?;
     for StoredRecord { record, .. } in view.list::<TableBackupRecord>()? {
         let goes_on = record.state == BackupState::Open
-            && matches!(record.kind, TableBackupOrigin::Continuous(_));
+            && matches!(record.kind, TableBackupKind::Continuous(_));
         if goes_on || record.trouble.is_some() {
             let health = all.entry(("table", record.table_name.clone())).or_default();
             health.latest = health.latest.or(goes_on.then(|| record.window(now).1));

@@ -16,7 +16,7 @@ use quorate_rds::clusters::model::Cluster;
 use quorate_rds::events::RegionAccount;
 use quorate_rds_agent::metric_subjects;
 
-use crate::metrics::redundancy_events::RedundancyMonitor;
+use crate::metrics::redundancy_monitor::RedundancyMonitor;
 use crate::status::{ClusterVolumeStatus, MemberStatusRow, PAUSED, RegionStatus, region_status};
 
 /// The time between two samples while an alarm has a period below a minute.
@@ -25,7 +25,7 @@ const FAST_S: u64 = 5;
 const VOLUME_BYTES_MAX: u64 = 128 << 40;
 
 #[derive(Default)]
-struct StatusMetricSamples(BTreeMap<(MetricIdentity, &'static str), SampleSummary>);
+struct CloudWatchSampleBatch(BTreeMap<(MetricIdentity, &'static str), SampleSummary>);
 
 /// Records replication lags and storage sizes as CloudWatch metrics, until the future is dropped. Every gateway does so, but each
 /// sample counts only once.
@@ -66,7 +66,7 @@ pub async fn record_status(
                         .into_iter()
                         .map(|it| it.id),
                 );
-                StatusMetricSamples::of(&status, &replicas)
+                CloudWatchSampleBatch::of(&status, &replicas)
                     .0
                     .into_iter()
                     .for_each(|((metric, unit), samples)| {
@@ -84,9 +84,9 @@ pub async fn record_status(
     }
 }
 
-impl StatusMetricSamples {
-    fn of(status: &RegionStatus, replica_clusters: &[String]) -> StatusMetricSamples {
-        let mut figures = StatusMetricSamples::default();
+impl CloudWatchSampleBatch {
+    fn of(status: &RegionStatus, replica_clusters: &[String]) -> CloudWatchSampleBatch {
+        let mut figures = CloudWatchSampleBatch::default();
         for member in status
             .resources
             .iter()

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_control::{CatalogError, NodeSession, RemoteCatalog};
+use quorate_control::{CatalogError, NodeSessionStatus, RemoteCatalog};
 use quorate_dynamodb::status_report::TableStatusReport;
 use quorate_network::REFUSALS_KEY;
 
 use crate::metrics::backups::backups;
-use crate::metrics::disks::{NodeDiskUsage, damaged_copies, retired_copies};
-use crate::metrics::resources::ResourceMemberHealth;
+use crate::metrics::database_availability::ResourceMemberHealth;
+use crate::metrics::disk_usage_report::{NodeDiskUsage, damaged_copies, retired_copies};
 use crate::metrics::{family, kind_of};
 use crate::status::RegionStatus;
 
@@ -133,7 +133,7 @@ impl HealthGaugeSamples {
         self.0.extend(sample);
     }
 
-    fn add_refusals(&mut self, labels: &str, session: &NodeSession) {
+    fn add_refusals(&mut self, labels: &str, session: &NodeSessionStatus) {
         let report = session.observed.get(REFUSALS_KEY).filter(|_| session.alive);
         let counts = report.and_then(|it| serde_json::from_slice::<BTreeMap<String, u64>>(it).ok());
         for (resource, count) in counts.into_iter().flatten() {

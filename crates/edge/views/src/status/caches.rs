@@ -1,7 +1,7 @@
 //! The status rows of caches: one for each member, and one for each node's Sentinels.
 
 use quorate_base::NodeId;
-use quorate_control::{NodeSession, StoredRecord};
+use quorate_control::{NodeSessionStatus, StoredRecord};
 use quorate_elasticache::model::{
     Cache, CacheKind, HostSentinelsReport, MemberNumber, MemberReport, NodeSentinelAddresses,
     ReportedEngineState, Shard, ShardMember, ShardNumber, WATCH_KEY,
@@ -12,7 +12,7 @@ use super::region::{MemberStatusRow, NodeSentinelStatus, word};
 /// The members of a cache.
 pub(super) fn members<'a>(
     stored: &StoredRecord<Cache>,
-    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSessionStatus>,
 ) -> Vec<MemberStatusRow> {
     let mut rows = Vec::new();
     for (shard_number, shard) in &stored.record.topology.shards {
@@ -41,7 +41,7 @@ fn report<'a>(
     shard: ShardNumber,
     number: MemberNumber,
     member: &ShardMember,
-    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSessionStatus>,
 ) -> Option<MemberReport> {
     let session = session(member.node.as_ref()?).filter(|s| s.alive)?;
     let key = MemberReport::key(&cache.resource_id, shard, number);
@@ -105,7 +105,7 @@ fn row(
 /// Builds the status row of one node's Redis Sentinels, from their record and the node's last report.
 pub(super) fn sentinel<'a>(
     stored: &StoredRecord<NodeSentinelAddresses>,
-    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSessionStatus>,
 ) -> Option<NodeSentinelStatus> {
     let node: NodeId = stored.id.parse().ok()?;
     let observed = session(&node)

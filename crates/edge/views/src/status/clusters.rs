@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde::Serialize;
 
 use quorate_base::{Epoch, NodeId};
-use quorate_control::{NodeSession, StoredRecord};
+use quorate_control::{NodeSessionStatus, StoredRecord};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember};
 use quorate_rds::model::KmsKeyLock;
 
@@ -65,7 +65,7 @@ pub(super) fn cluster(stored: &StoredRecord<Cluster>) -> ClusterStatus {
 /// Builds one status row for each DB instance of an Aurora cluster.
 pub(super) fn members<'a>(
     stored: &StoredRecord<Cluster>,
-    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSessionStatus>,
 ) -> Vec<MemberStatusRow> {
     let cluster = &stored.record;
     let row = |(id, member): (&String, &ClusterMember)| row(stored, id, member, session);
@@ -74,7 +74,7 @@ pub(super) fn members<'a>(
 
 fn report<'a>(
     member: &ClusterMember,
-    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSessionStatus>,
 ) -> Option<AuroraMemberReport> {
     let session = session(member.node.as_ref()?).filter(|s| s.alive)?;
     let key = AuroraMemberReport::key(&member.resource_id);
@@ -85,7 +85,7 @@ fn row<'a>(
     stored: &StoredRecord<Cluster>,
     id: &str,
     member: &ClusterMember,
-    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSessionStatus>,
 ) -> MemberStatusRow {
     let report = report(member, session);
     let session = member.node.as_ref().and_then(session);

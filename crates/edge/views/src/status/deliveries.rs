@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_control::StoredRecord;
 use quorate_elasticache::model::{Cache, LogDestination};
-use quorate_installation::delivery_targets::{ConfiguredReceivers, DeliveryDestination};
+use quorate_installation::delivery_targets::{ConfiguredReceivers, EventOrLogDestination};
 use quorate_rds::model::{EventSubscription, StoredOptions};
 
 use super::RegionStatus;
 
 /// A resource's settings that send events or logs, by their request parameters.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ResourceDeliverySettings(Vec<(&'static str, DeliveryDestination)>);
+pub(super) struct ResourceDeliverySettings(Vec<(&'static str, EventOrLogDestination)>);
 
 impl ResourceDeliverySettings {
     pub(super) fn of_database<'a>(
@@ -20,7 +20,7 @@ impl ResourceDeliverySettings {
     ) -> ResourceDeliverySettings {
         let exports = settings.into_iter().any(|it| !it.log_exports.is_empty());
         ResourceDeliverySettings(Vec::from_iter(
-            exports.then_some(("EnableCloudwatchLogsExports", DeliveryDestination::Logs)),
+            exports.then_some(("EnableCloudwatchLogsExports", EventOrLogDestination::Logs)),
         ))
     }
 
@@ -28,13 +28,13 @@ impl ResourceDeliverySettings {
         let topic = cache.settings.active_topic().map(|arn| {
             (
                 "NotificationTopicArn",
-                DeliveryDestination::Topic(arn.to_owned()),
+                EventOrLogDestination::Topic(arn.to_owned()),
             )
         });
         let logs = cache.settings.log_delivery.iter().map(|log| {
             let destination = match log.destination {
-                LogDestination::CloudWatchLogs(_) => DeliveryDestination::Logs,
-                LogDestination::KinesisFirehose(_) => DeliveryDestination::Firehose,
+                LogDestination::CloudWatchLogs(_) => EventOrLogDestination::Logs,
+                LogDestination::KinesisFirehose(_) => EventOrLogDestination::Firehose,
             };
             ("LogDeliveryConfigurations", destination)
         });
@@ -49,7 +49,7 @@ impl ResourceDeliverySettings {
         all.iter()
             .filter(|it| it.record.is_enabled)
             .map(|it| {
-                let topic = DeliveryDestination::Topic(it.record.topic.clone());
+                let topic = EventOrLogDestination::Topic(it.record.topic.clone());
                 (
                     format!("event subscription {}", it.id),
                     ResourceDeliverySettings(vec![("SnsTopicArn", topic)]),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use quorate_base::{Epoch, NodeId, RegionName, ZoneName};
-use quorate_control::{NodeRecord, NodeSession, RemoteCatalog, StoredRecord};
+use quorate_control::{NodeRecord, NodeSessionStatus, RemoteCatalog, StoredRecord};
 use quorate_dynamodb::status_report::{TableStatusCollector, TableStatusReport};
 use quorate_elasticache::model::{Cache, NodeSentinelAddresses, SentinelCacheView};
 use quorate_installation::network_settings::EXPOSING_SERVICES;
@@ -218,7 +218,7 @@ pub async fn region_status(
 
 fn node_status<'a>(
     stored: StoredRecord<NodeRecord>,
-    session: impl Fn(&NodeId) -> Option<&'a NodeSession>,
+    session: impl Fn(&NodeId) -> Option<&'a NodeSessionStatus>,
 ) -> Option<NodeStatus> {
     let node: NodeId = stored.id.parse().ok()?;
     let session = session(&node);
@@ -229,14 +229,14 @@ fn node_status<'a>(
         voter: stored.record.voter,
         silent_ms: session.and_then(|s| s.silent_ms),
         version: stored.record.version,
-        warnings: session.map(NodeSession::warnings).unwrap_or_default(),
+        warnings: session.map(NodeSessionStatus::warnings).unwrap_or_default(),
         node,
     })
 }
 
 fn members<'a>(
     stored: &StoredRecord<Instance>,
-    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSessionStatus>,
 ) -> Vec<MemberStatusRow> {
     let instance = &stored.record;
     let topology = &instance.topology;
@@ -282,7 +282,7 @@ fn members<'a>(
 /// The state that a SQL engine's agent has reported, unless its node warns that it makes no progress.
 pub(super) fn engine_word(
     state: &impl Serialize,
-    session: Option<&NodeSession>,
+    session: Option<&NodeSessionStatus>,
     resource_id: &str,
 ) -> String {
     let subject = MemberReport::stall_subject(resource_id);

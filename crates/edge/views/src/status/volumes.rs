@@ -8,10 +8,10 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use quorate_base::{Epoch, NodeId, ZoneName};
-use quorate_control::{NodeSession, NodeSessions, RemoteCatalog, StoredRecord};
+use quorate_control::{NodeSessionStatus, NodeSessions, RemoteCatalog, StoredRecord};
 use quorate_rds::clusters::model::{
-    Cluster, ProtectionGroup, SegmentCopyProgress, SegmentHealth, SegmentPlacement, SegmentReport,
-    VolumeRecord, VolumeReport, VolumeWriterReport,
+    Cluster, ProtectionGroup, SegmentHealth, SegmentPlacement, SegmentRepairProgress,
+    SegmentReport, VolumeRecord, VolumeReport, VolumeWriterReport,
 };
 use quorate_volume::protocol::{GroupIndex, Lsn, MembershipEpoch, VolumeEpoch, WRITE_QUORUM};
 
@@ -54,12 +54,12 @@ pub struct VolumeLogStatus {
     /// The time of the report, in milliseconds since the volume was opened.
     pub at_ms: u64,
     /// The log's growth per second between the writer's last two reports; none if there was only one.
-    pub rate: Option<LogGrowthRate>,
+    pub rate: Option<RedoLogGrowthRate>,
 }
 
 /// The growth rate of an Aurora volume's redo log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct LogGrowthRate {
+pub struct RedoLogGrowthRate {
     /// The number of log records that the volume's writer produces each second.
     pub records_per_s: u64,
     /// Payload bytes written each second.
@@ -111,7 +111,7 @@ pub struct SegmentStatus {
     /// The segment's health, such as in sync, repairing or unreachable.
     pub health: SegmentHealthState,
     /// The progress of the segment's repair, while one is running.
-    pub repair: Option<SegmentCopyProgress>,
+    pub repair: Option<SegmentRepairProgress>,
 }
 
 /// A segment's health.
@@ -165,7 +165,7 @@ impl ClusterVolumeStatus {
 
 impl VolumeLogStatus {
     /// The log's growth per second since an earlier report; none when the volume was reopened in between, or no time passed.
-    pub fn rate_since(&self, earlier: &VolumeLogStatus) -> Option<LogGrowthRate> {
+    pub fn rate_since(&self, earlier: &VolumeLogStatus) -> Option<RedoLogGrowthRate> {
         let passed_ms = self.at_ms.checked_sub(earlier.at_ms).filter(|ms| *ms > 0)?;
         if self.epoch != earlier.epoch {
             return None;
@@ -174,7 +174,7 @@ impl VolumeLogStatus {
             let grown = u128::from(after.saturating_sub(before));
             u64::try_from(grown * 1_000 / u128::from(passed_ms)).unwrap_or(u64::MAX)
         };
-        Some(LogGrowthRate {
+        Some(RedoLogGrowthRate {
             records_per_s: a_second(self.last.0, earlier.last.0),
             payload_bytes_per_s: a_second(self.payload_bytes, earlier.payload_bytes),
             sent_bytes_per_s: a_second(self.sent_bytes, earlier.sent_bytes),
@@ -263,7 +263,7 @@ fn survey(
 /// The reports of live nodes on a volume.
 fn reports<'a>(resource_id: &str, sessions: &'a NodeSessions) -> Vec<(&'a NodeId, VolumeReport)> {
     let key = VolumeReport::key(resource_id);
-    let reported = |session: &'a NodeSession| {
+    let reported = |session: &'a NodeSessionStatus| {
         let bytes = session.observed.get(&key)?;
         Some((&session.node, serde_json::from_slice(bytes).ok()?))
     };

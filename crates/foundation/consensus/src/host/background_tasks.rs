@@ -10,14 +10,14 @@ use tokio::sync::Notify;
 use crate::host::boot_clock::BootTime;
 use crate::host::config::POLL_EVERY;
 use crate::host::leader_failure_detector::ElectionAction;
+use crate::host::openraft_type_config::LeaderId;
 use crate::host::peer_client::PeerClientContext;
 use crate::host::poison::PoisonFlag;
 use crate::host::receive_snapshot::SnapshotReceiver;
 use crate::host::registry::GroupRegistry;
 use crate::host::replica::GroupReplica;
-use crate::host::types::LeaderId;
-use crate::single_group::GroupError;
-use crate::single_group_types::{VoterContact, VoterId};
+use crate::single_group_types::{VoterId, VoterNodeAddress};
+use crate::single_group_voter::GroupError;
 
 /// Time without an append after which a group's cached entries are given up.
 const COOL_AFTER: Duration = Duration::from_secs(5);
@@ -119,7 +119,7 @@ pub(super) async fn sweep(hub: Arc<PeerClientContext>, incoming: SnapshotReceive
                 wanted.insert(id);
             }
             let origin = cell.origin.iter().flat_map(|origin| &origin.voters);
-            wanted.extend(origin.map(VoterContact::id));
+            wanted.extend(origin.map(VoterNodeAddress::id));
         }
         hub.keep_only(|id| wanted.contains(&id));
     }

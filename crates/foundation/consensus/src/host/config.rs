@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_cipher::Cipher;
 
 use crate::host::faults::InjectedFaults;
-use crate::single_group_types::{VoterContact, VoterId};
+use crate::single_group_types::{VoterId, VoterNodeAddress};
 
 /// How long a follower refuses its vote to others after it confirmed a leader, by its own clock.
 pub(crate) const PROMISE: Duration = Duration::from_millis(500);
@@ -135,7 +135,7 @@ impl Default for RaftHostConfig {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InitialVoters {
     /// All initial voters, including this one.
-    pub voters: Vec<VoterContact>,
+    pub voters: Vec<VoterNodeAddress>,
     /// The voter that starts the first election at once.
     pub preferred_leader: VoterId,
     /// Whether the group is known to have had a leader. If so, a voter with an empty log must not treat the group as new.

@@ -12,12 +12,12 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::host::boot_clock::BootTime;
 use crate::host::messages::{RaftRequest, RaftResponse};
 use crate::host::multi_raft::CAUGHT_UP_WITHIN;
+use crate::host::openraft_type_config::{GroupId, LogId};
 use crate::host::proposer::Proposal;
 use crate::host::read::ReadPermit;
 use crate::host::replica::GroupReplica;
-use crate::host::types::{GroupId, LogId};
-use crate::single_group::{GroupError, LeadershipStatus};
-use crate::single_group_types::{VoterContact, VoterId};
+use crate::single_group_types::{VoterId, VoterNodeAddress};
+use crate::single_group_voter::{GroupError, LeadershipStatus};
 
 /// Interval for polling the progress of a membership change.
 const CHANGE_PAUSE: Duration = Duration::from_millis(20);
@@ -54,7 +54,7 @@ impl CommandResultHandle {
     }
 }
 
-type RaftClientWriteError = RaftError<VoterId, ClientWriteError<VoterId, VoterContact>>;
+type RaftClientWriteError = RaftError<VoterId, ClientWriteError<VoterId, VoterNodeAddress>>;
 
 fn write_error(e: RaftClientWriteError) -> GroupError {
     match e {
@@ -164,7 +164,7 @@ impl HostedGroupHandle {
 
     /// The voters and learners, as this replica knows them.
     #[must_use]
-    pub fn members(&self) -> Vec<VoterContact> {
+    pub fn members(&self) -> Vec<VoterNodeAddress> {
         self.cell.nodes().into_values().collect()
     }
 
@@ -190,7 +190,7 @@ impl HostedGroupHandle {
 
     /// The voter or learner of that number.
     #[must_use]
-    pub fn member(&self, id: VoterId) -> Option<VoterContact> {
+    pub fn member(&self, id: VoterId) -> Option<VoterNodeAddress> {
         self.cell.nodes().remove(&id)
     }
 
@@ -221,7 +221,7 @@ impl HostedGroupHandle {
     /// `NotLeader` when another leads. After `Unavailable` the change may be made in part; it can be asked for again.
     pub async fn change_voters(
         &self,
-        voters: Vec<VoterContact>,
+        voters: Vec<VoterNodeAddress>,
         timeout: Duration,
     ) -> Result<(), GroupError> {
         self.cell.leading()?;
@@ -234,9 +234,9 @@ impl HostedGroupHandle {
         Ok(())
     }
 
-    async fn change_voters_now(&self, voters: &[VoterContact]) -> Result<(), GroupError> {
+    async fn change_voters_now(&self, voters: &[VoterNodeAddress]) -> Result<(), GroupError> {
         let raft = &self.cell.raft;
-        let wanted: BTreeSet<VoterId> = voters.iter().map(VoterContact::id).collect();
+        let wanted: BTreeSet<VoterId> = voters.iter().map(VoterNodeAddress::id).collect();
         if self.has_exactly_voters(&wanted) {
             return Ok(());
         }
@@ -251,7 +251,7 @@ impl HostedGroupHandle {
             }
         }
         self.catch_up(&wanted).await?;
-        let _change = ReadLeaseSuspension::begin(&self.cell);
+        let _change = MembershipChangeLeaseBlock::begin(&self.cell);
         raft.change_membership(wanted.clone(), false)
             .await
             .map_err(write_error)?;
@@ -305,7 +305,7 @@ impl HostedGroupHandle {
     }
 
     /// Steps down as leader of a Raft group from whose voters this replica was removed.
-    async fn retire(&self, voters: &[VoterContact]) {
+    async fn retire(&self, voters: &[VoterNodeAddress]) {
         let cell = &self.cell;
         // Enable openraft's timer: a leader that is no longer a voter steps down only at a tick.
         cell.raft.runtime_config().tick(true);
@@ -353,17 +353,17 @@ impl HostedGroupHandle {
 
 /// A guard that disables the leader's read lease during a membership change: a quorum of the old voters may not be one of the
 /// new.
-struct ReadLeaseSuspension<'a>(&'a GroupReplica);
+struct MembershipChangeLeaseBlock<'a>(&'a GroupReplica);
 
-impl ReadLeaseSuspension<'_> {
-    fn begin(cell: &GroupReplica) -> ReadLeaseSuspension<'_> {
+impl MembershipChangeLeaseBlock<'_> {
+    fn begin(cell: &GroupReplica) -> MembershipChangeLeaseBlock<'_> {
         cell.changes.fetch_add(1, Ordering::AcqRel);
         cell.log.guard().drop_lease();
-        ReadLeaseSuspension(cell)
+        MembershipChangeLeaseBlock(cell)
     }
 }
 
-impl Drop for ReadLeaseSuspension<'_> {
+impl Drop for MembershipChangeLeaseBlock<'_> {
     fn drop(&mut self) {
         self.0.changes.fetch_sub(1, Ordering::AcqRel);
     }

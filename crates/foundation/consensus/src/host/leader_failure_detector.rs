@@ -11,9 +11,9 @@ use crate::host::config::{
     FORM_RETRY_MS, FORM_TRIES_MAX, OUTRANKED_FACTOR, REELECT_MS, RaftHostConfig, SUCCEED_TRIES,
 };
 use crate::host::election::{ElectionTimeouts, KnownLeaderState, decide_to_campaign};
+use crate::host::openraft_type_config::{LeaderId, Vote};
 use crate::host::peer_client::LastPeerContact;
 use crate::host::replica::OpenraftServerMetrics;
-use crate::host::types::{LeaderId, Vote};
 use crate::single_group_types::VoterId;
 
 /// How long a restarted replica follows the leader of its saved Raft vote without hearing from it, before it starts an election.

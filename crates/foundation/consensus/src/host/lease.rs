@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::host::boot_clock::BootTime;
 use crate::host::config::{LEASE, PROMISE};
-use crate::host::types::{LeaderId, Vote};
+use crate::host::openraft_type_config::{LeaderId, Vote};
 
 /// One replica's lease state: its promise as a follower not to vote, and its read lease as a leader.
 #[derive(Debug, Clone, Default)]

@@ -19,16 +19,16 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 
 use crate::host::blocking;
-use crate::host::log::{DecodeError, GroupLog, decode, encode};
-use crate::host::pending_snapshots::UninstalledSnapshotStore;
-use crate::host::poison::PoisonFlag;
-use crate::host::snapshot_file::SnapshotFile;
-use crate::host::state_machine::{DurableStateMachine, LoggedCommand};
-use crate::host::types::{
+use crate::host::incoming_snapshot_file::SnapshotFile;
+use crate::host::log::{GroupLog, LogValueDecodeError, decode, encode};
+use crate::host::openraft_type_config::{
     CommandResponses, GroupId, HostedLogEntry, LeaderId, LogId, SnapshotMeta, StorageError,
     StoredMembership, Types,
 };
-use crate::single_group_types::VoterContact;
+use crate::host::pending_snapshots::UninstalledSnapshotStore;
+use crate::host::poison::PoisonFlag;
+use crate::host::state_machine::{DurableStateMachine, LoggedCommand};
+use crate::single_group_types::VoterNodeAddress;
 
 /// The state machine's applied position (its mark): the last applied log id and membership, which it stores as opaque bytes.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -39,9 +39,9 @@ pub(crate) struct AppliedPosition {
 
 impl AppliedPosition {
     /// The applied log position of a Raft group's initial state. It is as if the entry that forms the group had been applied.
-    pub(crate) fn of_initial_state(voters: &[VoterContact]) -> AppliedPosition {
+    pub(crate) fn of_initial_state(voters: &[VoterNodeAddress]) -> AppliedPosition {
         let first = LogId::new(LeaderId::default(), 0);
-        let ids: BTreeSet<_> = voters.iter().map(VoterContact::id).collect();
+        let ids: BTreeSet<_> = voters.iter().map(VoterNodeAddress::id).collect();
         let nodes: BTreeMap<_, _> = voters.iter().map(|v| (v.id(), v.clone())).collect();
         AppliedPosition {
             last: Some(first),
@@ -53,7 +53,7 @@ impl AppliedPosition {
         encode(self)
     }
 
-    pub(crate) fn from_bytes(bytes: &[u8]) -> Result<AppliedPosition, DecodeError> {
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Result<AppliedPosition, LogValueDecodeError> {
         decode(bytes)
     }
 
@@ -70,7 +70,7 @@ impl AppliedPosition {
 ///
 /// # Errors
 /// When the bytes are not a valid applied-position marker.
-pub fn voters_at(mark: &[u8]) -> io::Result<Vec<VoterContact>> {
+pub fn voters_at(mark: &[u8]) -> io::Result<Vec<VoterNodeAddress>> {
     let mark = AppliedPosition::from_bytes(mark).map_err(io::Error::other)?;
     let membership = mark.membership.membership();
     let voters = membership
@@ -80,7 +80,7 @@ pub fn voters_at(mark: &[u8]) -> io::Result<Vec<VoterContact>> {
 }
 
 /// Decides when a state machine is due for a flush, and notifies the flusher.
-pub(crate) struct FlushScheduler {
+pub(crate) struct StateMachineFlushTrigger {
     pub(crate) every_entries: u64,
     pub(crate) every_bytes: u64,
     entries: AtomicU64,
@@ -89,9 +89,13 @@ pub(crate) struct FlushScheduler {
     wakeup: Arc<Notify>,
 }
 
-impl FlushScheduler {
-    pub(crate) fn new(every_entries: u64, every_bytes: u64, wakeup: Arc<Notify>) -> FlushScheduler {
-        FlushScheduler {
+impl StateMachineFlushTrigger {
+    pub(crate) fn new(
+        every_entries: u64,
+        every_bytes: u64,
+        wakeup: Arc<Notify>,
+    ) -> StateMachineFlushTrigger {
+        StateMachineFlushTrigger {
             every_entries,
             every_bytes,
             entries: AtomicU64::new(0),
@@ -127,7 +131,7 @@ pub(crate) struct DurableMachineAdapter {
     pub(crate) mark: AppliedPosition,
     pub(crate) notifier: Arc<watch::Sender<Option<LogId>>>,
     pub(crate) poison: Arc<PoisonFlag>,
-    pub(crate) pace: Arc<FlushScheduler>,
+    pub(crate) pace: Arc<StateMachineFlushTrigger>,
     pub(crate) follower_delay: Duration,
 }
 

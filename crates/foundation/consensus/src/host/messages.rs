@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::host::types::{
+use crate::host::openraft_type_config::{
     AppendRequest, AppendResponse, GroupId, LeaderId, SnapshotMeta, Vote, VoteRequest, VoteResponse,
 };
-use crate::single_group_types::{VoterContact, VoterId};
+use crate::single_group_types::{VoterId, VoterNodeAddress};
 
 pub(crate) const PULSE: &str = "groups.pulse";
 pub(crate) const BUNDLE: &str = "groups.bundle";
@@ -44,7 +44,7 @@ pub(crate) enum RaftRequest {
     /// Asks a follower to promise this leader not to vote for another candidate for a while, which backs the leader's read lease.
     Confirm(LeaderId),
     /// Asks the leader to step aside, because this voter is about to campaign.
-    Yield(VoterContact),
+    Yield(VoterNodeAddress),
     /// Asks the recipient to start an election, once the leader has stepped aside.
     Campaign,
 }

@@ -12,7 +12,6 @@ use quorate_region::transport::RpcClient;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 
-use crate::first_election::PostRestartElection;
 use crate::host::config::{
     APPEND_ENTRIES_MAX, APPEND_TIMEOUT_MS, InitialVoters, PROPOSALS_WAITING_MAX, RaftHostConfig,
     VOTE_TIMEOUT_MS,
@@ -20,11 +19,14 @@ use crate::host::config::{
 use crate::host::hosted_group::HostedGroupHandle;
 use crate::host::leader_failure_detector::LeaderFailureDetector;
 use crate::host::log::{GroupLog, SharedLog, SimulatedLogDisk};
-use crate::host::machine_adapter::{AppliedPosition, DurableMachineAdapter, FlushScheduler};
+use crate::host::machine_adapter::{
+    AppliedPosition, DurableMachineAdapter, StateMachineFlushTrigger,
+};
 use crate::host::open_replica::{
     kept_folder, log_folder, open_folder, open_replica, snapshot_folder, unavailable,
 };
 use crate::host::openraft_network::GroupNetworkFactory;
+use crate::host::openraft_type_config::{GroupId, Raft};
 use crate::host::peer_client::PeerClientContext;
 use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
@@ -34,10 +36,10 @@ use crate::host::replica::{FollowerProbeDeadline, GroupReplica, GroupReplicaPart
 use crate::host::send_snapshot::SnapshotSender;
 use crate::host::state_machine::DurableStateMachine;
 use crate::host::transport::{self, RaftTransport};
-use crate::host::types::{GroupId, Raft};
 use crate::host::{background_tasks, blocking, proposer};
-use crate::single_group::GroupError;
-use crate::single_group_types::{VoterContact, VoterId};
+use crate::post_restart_election::PostRestartElection;
+use crate::single_group_types::{VoterId, VoterNodeAddress};
+use crate::single_group_voter::GroupError;
 
 /// The most Raft log entries by which a learner may lag and still count as caught up.
 pub(crate) const CAUGHT_UP_WITHIN: u64 = 64;
@@ -106,7 +108,7 @@ impl MultiRaftHost {
     /// # Errors
     /// `Unavailable` when the log cannot be read, or another process has it open.
     pub async fn open(
-        own: VoterContact,
+        own: VoterNodeAddress,
         folder: &Path,
         config: RaftHostConfig,
         caller: Arc<RpcClient>,
@@ -123,7 +125,7 @@ impl MultiRaftHost {
     /// `Unavailable` when the folder for snapshot transfers cannot be used.
     #[doc(hidden)]
     pub async fn open_simulated(
-        own: VoterContact,
+        own: VoterNodeAddress,
         folder: &Path,
         config: RaftHostConfig,
         network: Arc<dyn transport::SimulatedRaftNetwork>,
@@ -148,7 +150,7 @@ impl MultiRaftHost {
     }
 
     async fn begin(
-        own: VoterContact,
+        own: VoterNodeAddress,
         folder: &Path,
         config: RaftHostConfig,
         transport: RaftTransport,
@@ -310,7 +312,7 @@ impl MultiRaftHost {
         mark: AppliedPosition,
     ) -> Result<Arc<GroupReplica>, GroupError> {
         let applied = Arc::new(watch::Sender::new(mark.last));
-        let pace = Arc::new(FlushScheduler::new(
+        let pace = Arc::new(StateMachineFlushTrigger::new(
             self.config.flush_every_entries,
             self.config.flush_every_bytes,
             self.flush.clone(),

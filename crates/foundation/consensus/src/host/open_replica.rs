@@ -7,13 +7,13 @@ use crate::host::blocking;
 use crate::host::config::RaftHostConfig;
 use crate::host::log::{GroupLog, SharedLog};
 use crate::host::machine_adapter::AppliedPosition;
+use crate::host::openraft_type_config::GroupId;
 use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
 use crate::host::receive_snapshot::SnapshotReceiver;
 use crate::host::state_machine::DurableStateMachine;
-use crate::host::types::GroupId;
-use crate::single_group::GroupError;
 use crate::single_group_types::VoterId;
+use crate::single_group_voter::GroupError;
 
 pub(super) fn unavailable(e: impl std::fmt::Display) -> GroupError {
     GroupError::Unavailable(e.to_string())

@@ -11,21 +11,21 @@ use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{InstallSnapshotRequest, InstallSnapshotResponse, SnapshotResponse};
 use openraft::{AnyError, OptionalSend, Snapshot};
 
-use crate::first_election::PostRestartElection;
 use crate::host::config::{
     APPEND_TIMEOUT_MS, BUSY_NOTICE_DELAY, NOTICE_DELAY, SPARE_FOLLOWER_PAUSE,
 };
 use crate::host::log::GroupLog;
 use crate::host::messages::{RaftRequest, RaftResponse};
+use crate::host::openraft_type_config::{
+    AppendRequest, AppendResponse, GroupId, Types, Vote, VoteRequest, VoteResponse,
+};
 use crate::host::peer_client::{PeerClient, PeerClientContext};
 use crate::host::replica::FollowerProbeDeadline;
 use crate::host::send_snapshot::SnapshotSender;
-use crate::host::types::{
-    AppendRequest, AppendResponse, GroupId, Types, Vote, VoteRequest, VoteResponse,
-};
-use crate::single_group_types::{VoterContact, VoterId};
+use crate::post_restart_election::PostRestartElection;
+use crate::single_group_types::{VoterId, VoterNodeAddress};
 
-type RaftRpcError = RPCError<VoterId, VoterContact, RaftError<VoterId>>;
+type RaftRpcError = RPCError<VoterId, VoterNodeAddress, RaftError<VoterId>>;
 
 /// How long to wait for an unresponsive peer before reporting it to openraft, which then retries.
 const SILENT_WAIT: Duration = Duration::from_millis(APPEND_TIMEOUT_MS - 200);
@@ -59,7 +59,7 @@ pub(crate) struct GroupPeerClient {
 impl RaftNetworkFactory<Types> for GroupNetworkFactory {
     type Network = GroupPeerClient;
 
-    async fn new_client(&mut self, _: VoterId, voter: &VoterContact) -> GroupPeerClient {
+    async fn new_client(&mut self, _: VoterId, voter: &VoterNodeAddress) -> GroupPeerClient {
         GroupPeerClient {
             hub: self.hub.clone(),
             post: self.hub.client_for(voter),
@@ -131,7 +131,7 @@ impl RaftNetwork<Types> for GroupPeerClient {
         _: RPCOption,
     ) -> Result<
         InstallSnapshotResponse<VoterId>,
-        RPCError<VoterId, VoterContact, RaftError<VoterId, InstallSnapshotError>>,
+        RPCError<VoterId, VoterNodeAddress, RaftError<VoterId, InstallSnapshotError>>,
     > {
         let e = AnyError::error("snapshots are sent in one piece");
         Err(RPCError::Network(NetworkError::new(&e)))

@@ -22,11 +22,11 @@ use crate::host::log::entries_size;
 use crate::host::messages::{
     BUNDLE, HostHeartbeat, PULSE, RaftMessageBatch, RaftRequest, RaftResponse, RaftResponseBatch,
 };
+use crate::host::openraft_type_config::{AppendRequest, AppendResponse, GroupId};
 use crate::host::poison::PoisonFlag;
 use crate::host::registry::GroupRegistry;
 use crate::host::transport::RaftTransport;
-use crate::host::types::{AppendRequest, AppendResponse, GroupId};
-use crate::single_group_types::{ON_ITS_WAY, VoterContact, VoterId};
+use crate::single_group_types::{ON_ITS_WAY, VoterId, VoterNodeAddress};
 
 /// Timeout of a host heartbeat.
 const PULSE_TIMEOUT: Duration = Duration::from_millis(1_000);
@@ -52,7 +52,7 @@ pub(crate) struct LastPeerContact {
 
 /// The state that a Raft host shares among its RPC clients for all peers.
 pub(crate) struct PeerClientContext {
-    pub(crate) own: VoterContact,
+    pub(crate) own: VoterNodeAddress,
     pub(crate) pulse: HostHeartbeat,
     pub(crate) transport: RaftTransport,
     pub(crate) faults: Arc<InjectedFaults>,
@@ -66,7 +66,7 @@ pub(crate) struct PeerClientContext {
 
 impl PeerClientContext {
     pub(crate) fn new(
-        own: VoterContact,
+        own: VoterNodeAddress,
         incarnation: u64,
         transport: RaftTransport,
         faults: Arc<InjectedFaults>,
@@ -89,7 +89,7 @@ impl PeerClientContext {
     }
 
     /// The client for a voter; made when there is none, or when its address changed.
-    pub(crate) fn client_for(self: &Arc<Self>, voter: &VoterContact) -> Arc<PeerClient> {
+    pub(crate) fn client_for(self: &Arc<Self>, voter: &VoterNodeAddress) -> Arc<PeerClient> {
         let mut posts = self.posts.lock().expect("no holder panics");
         let kept = posts.get(&voter.id()).filter(|post| post.peer == *voter);
         if let Some(post) = kept {
@@ -139,11 +139,11 @@ struct QueuedRaftMessage {
     group: GroupId,
     ask: RaftRequest,
     bytes: usize,
-    waiting: ResponseRecipient,
+    waiting: PeerResponseHandling,
 }
 
 /// The handling of a peer's response to a queued Raft message.
-enum ResponseRecipient {
+enum PeerResponseHandling {
     /// A caller waits for the response.
     Asker(oneshot::Sender<Result<RaftResponse, RpcError>>),
     /// An empty Raft append that only carries the commit index. Nobody waits for its reply, and it is resent if it is lost.
@@ -166,7 +166,7 @@ struct PeerSendQueue {
 /// The RPC client for one peer.
 pub(crate) struct PeerClient {
     hub: Weak<PeerClientContext>,
-    pub(crate) peer: VoterContact,
+    pub(crate) peer: VoterNodeAddress,
     queue: Mutex<PeerSendQueue>,
     heard: watch::Sender<LastPeerContact>,
     pulsing: AtomicBool,
@@ -238,7 +238,7 @@ impl PeerClient {
                 group,
                 ask,
                 bytes,
-                waiting: ResponseRecipient::Asker(answer),
+                waiting: PeerResponseHandling::Asker(answer),
             });
             self.start_lane(&mut queue);
         }
@@ -315,8 +315,8 @@ impl PeerClient {
         for outgoing in taken {
             // Skip a message whose caller has stopped waiting.
             let wanted = match &outgoing.waiting {
-                ResponseRecipient::Asker(asker) => !asker.is_closed(),
-                ResponseRecipient::Notice(_) => true,
+                PeerResponseHandling::Asker(asker) => !asker.is_closed(),
+                PeerResponseHandling::Notice(_) => true,
             };
             if wanted {
                 answers.push((outgoing.group, outgoing.waiting));
@@ -338,8 +338,8 @@ impl PeerClient {
                 (None, None) => Err(self.unreachable("it left out an answer")),
             };
             match waiting {
-                ResponseRecipient::Asker(asker) => drop(asker.send(answer)),
-                ResponseRecipient::Notice(append) => self.check_notice(group, *append, &answer),
+                PeerResponseHandling::Asker(asker) => drop(asker.send(answer)),
+                PeerResponseHandling::Notice(append) => self.check_notice(group, *append, &answer),
             }
         }
     }
@@ -481,7 +481,7 @@ fn take_bundle(queue: &mut PeerSendQueue) -> Vec<QueuedRaftMessage> {
     {
         taken.push(QueuedRaftMessage {
             group,
-            waiting: ResponseRecipient::Notice(Box::new(append.clone())),
+            waiting: PeerResponseHandling::Notice(Box::new(append.clone())),
             ask: RaftRequest::Append(append),
             bytes: 0,
         });

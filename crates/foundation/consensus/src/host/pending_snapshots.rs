@@ -15,10 +15,10 @@ use std::path::{Path, PathBuf};
 
 use quorate_cipher::Cipher;
 
+use crate::host::incoming_snapshot_file::{SnapshotFile, read_snapshot};
 use crate::host::machine_adapter::AppliedPosition;
-use crate::host::snapshot_file::{SnapshotFile, read_snapshot};
+use crate::host::openraft_type_config::GroupId;
 use crate::host::state_machine::DurableStateMachine;
-use crate::host::types::GroupId;
 
 const BYTES: &str = "snapshot";
 const MARK: &str = "mark";

@@ -13,9 +13,9 @@ use openraft::raft::responder::Responder;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::host::config::{COMMANDS_PER_ENTRY_MAX, ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES_MAX};
+use crate::host::openraft_type_config::{EntryCommands, Types};
 use crate::host::replica::GroupReplica;
-use crate::host::types::{EntryCommands, Types};
-use crate::single_group::GroupError;
+use crate::single_group_voter::GroupError;
 
 type ClientWriteReceiver = <OneshotResponder<Types> as Responder<Types>>::Receiver;
 type ProposalResponder = oneshot::Sender<Result<Vec<u8>, GroupError>>;

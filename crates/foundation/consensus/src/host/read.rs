@@ -14,10 +14,10 @@ use tokio::task::JoinSet;
 use crate::host::boot_clock::BootTime;
 use crate::host::config::{CONFIRM_TIMEOUT, LEASE, LEASE_RENEWED_BELOW};
 use crate::host::messages::{RaftRequest, RaftResponse};
+use crate::host::openraft_type_config::{LeaderId, StoredMembership};
 use crate::host::replica::GroupReplica;
-use crate::host::types::{LeaderId, StoredMembership};
-use crate::single_group::GroupError;
 use crate::single_group_types::VoterId;
+use crate::single_group_voter::GroupError;
 
 /// Backoff after a leadership confirmation that reached no quorum.
 const ROUND_PAUSE: Duration = Duration::from_millis(25);
@@ -101,7 +101,9 @@ impl GroupReplica {
     /// Waits until an entry of this leader's term is applied locally. False if it loses leadership first.
     async fn reach_own_term(&self, leader: LeaderId) -> bool {
         let reached = |last: &Option<_>| {
-            last.is_some_and(|last: crate::host::types::LogId| last.leader_id == leader)
+            last.is_some_and(|last: crate::host::openraft_type_config::LogId| {
+                last.leader_id == leader
+            })
         };
         if reached(&self.applied.borrow()) {
             return true;
@@ -186,7 +188,7 @@ mod tests {
     fn a_quorum_has_a_majority_of_each_set() {
         let nodes = || {
             (1..=6)
-                .map(|id| (id, crate::single_group_types::VoterContact::default()))
+                .map(|id| (id, crate::single_group_types::VoterNodeAddress::default()))
                 .collect::<std::collections::BTreeMap<_, _>>()
         };
         let of = |sets: Vec<BTreeSet<VoterId>>| {

@@ -16,9 +16,9 @@ use quorate_cipher::{Cipher, EncryptingWriter};
 use crate::host::blocking;
 use crate::host::boot_clock::BootTime;
 use crate::host::config::SNAPSHOT_IDLE_MAX;
+use crate::host::incoming_snapshot_file::SnapshotFile;
 use crate::host::messages::SnapshotChunk;
-use crate::host::snapshot_file::SnapshotFile;
-use crate::host::types::GroupId;
+use crate::host::openraft_type_config::GroupId;
 
 struct IncomingSnapshot {
     id: u64,
@@ -125,7 +125,7 @@ impl SnapshotReceiver {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::snapshot_file::read_snapshot;
+    use crate::host::incoming_snapshot_file::read_snapshot;
 
     fn piece(transfer: u64, offset: u64, bytes: &'static [u8]) -> SnapshotChunk {
         SnapshotChunk {

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
+use crate::host::openraft_type_config::GroupId;
 use crate::host::replica::GroupReplica;
-use crate::host::types::GroupId;
 use crate::single_group_types::VoterId;
 
 /// Delay between the heartbeats that successive groups send to a restarted peer.

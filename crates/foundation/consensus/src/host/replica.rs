@@ -10,22 +10,22 @@ use openraft::{LogIdOptionExt, ServerState};
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 
-use crate::first_election::PostRestartElection;
 use crate::host::boot_clock::BootTime;
 use crate::host::config::InitialVoters;
 use crate::host::hosted_group::GroupProgress;
 use crate::host::leader_failure_detector::LeaderFailureDetector;
 use crate::host::log::GroupLog;
-use crate::host::machine_adapter::FlushScheduler;
+use crate::host::machine_adapter::StateMachineFlushTrigger;
+use crate::host::openraft_type_config::{GroupId, LeaderId, LogId, Raft};
 use crate::host::peer_client::PeerClientContext;
 use crate::host::poison::PoisonFlag;
 use crate::host::proposer::Proposal;
 use crate::host::state_machine::DurableStateMachine;
-use crate::host::types::{GroupId, LeaderId, LogId, Raft};
-use crate::single_group::{GroupError, LeadershipStatus};
-use crate::single_group_types::{VoterContact, VoterId};
+use crate::post_restart_election::PostRestartElection;
+use crate::single_group_types::{VoterId, VoterNodeAddress};
+use crate::single_group_voter::{GroupError, LeadershipStatus};
 
-pub(crate) type OpenraftServerMetrics = RaftServerMetrics<VoterId, VoterContact>;
+pub(crate) type OpenraftServerMetrics = RaftServerMetrics<VoterId, VoterNodeAddress>;
 
 /// After a follower rejects a one-way message with the commit index, the leader sends full Raft heartbeats instead for this long.
 const PROBE_TIME: Duration = Duration::from_millis(1_000);
@@ -52,7 +52,7 @@ impl FollowerProbeDeadline {
 
 /// A leadership transfer in progress: the intended successor, and the deadline.
 struct LeadershipTransfer {
-    to: Option<VoterContact>,
+    to: Option<VoterNodeAddress>,
     until: BootTime,
 }
 
@@ -65,7 +65,7 @@ pub(crate) struct GroupReplica {
     pub(crate) machine: Arc<dyn DurableStateMachine>,
     pub(crate) poison: Arc<PoisonFlag>,
     pub(crate) applied: Arc<watch::Sender<Option<LogId>>>,
-    pub(crate) pace: Arc<FlushScheduler>,
+    pub(crate) pace: Arc<StateMachineFlushTrigger>,
     pub(crate) origin: Option<InitialVoters>,
     pub(crate) probe: Arc<FollowerProbeDeadline>,
     pub(crate) first_election: Arc<PostRestartElection>,
@@ -93,7 +93,7 @@ pub(crate) struct GroupReplicaParts {
     pub(crate) machine: Arc<dyn DurableStateMachine>,
     pub(crate) poison: Arc<PoisonFlag>,
     pub(crate) applied: Arc<watch::Sender<Option<LogId>>>,
-    pub(crate) pace: Arc<FlushScheduler>,
+    pub(crate) pace: Arc<StateMachineFlushTrigger>,
     pub(crate) origin: Option<InitialVoters>,
     pub(crate) probe: Arc<FollowerProbeDeadline>,
     pub(crate) first_election: Arc<PostRestartElection>,
@@ -198,7 +198,7 @@ impl GroupReplica {
     }
 
     /// The Raft group's members, both voters and learners.
-    pub(crate) fn nodes(&self) -> BTreeMap<VoterId, VoterContact> {
+    pub(crate) fn nodes(&self) -> BTreeMap<VoterId, VoterNodeAddress> {
         let server = self.server.borrow();
         let nodes = server.membership_config.nodes();
         nodes.map(|(id, voter)| (*id, voter.clone())).collect()
@@ -218,7 +218,7 @@ impl GroupReplica {
     }
 
     /// Suspends this replica's leadership while it is transferred to `to`. Without a successor it steps down for good.
-    pub(crate) fn begin_transfer(&self, to: Option<VoterContact>) {
+    pub(crate) fn begin_transfer(&self, to: Option<VoterNodeAddress>) {
         let until = match to {
             Some(_) => BootTime::now() + YIELD_TIME,
             None => BootTime(u64::MAX),

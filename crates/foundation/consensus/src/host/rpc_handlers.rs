@@ -8,7 +8,6 @@ use openraft::{ServerState, Snapshot};
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 use tokio::task::JoinSet;
 
-use crate::first_election::PostRestartElection;
 use crate::host::boot_clock::BootTime;
 use crate::host::config::ANSWER_TIMEOUT;
 use crate::host::messages::{
@@ -16,10 +15,11 @@ use crate::host::messages::{
     RaftResponseBatch, SnapshotChunk, SnapshotInstallRequest,
 };
 use crate::host::multi_raft::{CAUGHT_UP_WITHIN, MultiRaftHost};
+use crate::host::openraft_type_config::{AppendRequest, GroupId, Vote, VoteRequest, VoteResponse};
 use crate::host::replica::GroupReplica;
-use crate::host::types::{AppendRequest, GroupId, Vote, VoteRequest, VoteResponse};
-use crate::single_group::GroupError;
-use crate::single_group_types::VoterContact;
+use crate::post_restart_election::PostRestartElection;
+use crate::single_group_types::VoterNodeAddress;
+use crate::single_group_voter::GroupError;
 
 /// How long a replica keeps campaigning after it was asked to take over leadership.
 const CAMPAIGN_TIME: Duration = Duration::from_secs(3);
@@ -315,7 +315,7 @@ impl GroupReplica {
 
     /// Asks the leader to step aside, and returns whether this replica can win. With missing entries it cannot, and its campaign
     /// would keep others from being elected.
-    async fn can_succeed(&self, leader: Option<VoterContact>) -> bool {
+    async fn can_succeed(&self, leader: Option<VoterNodeAddress>) -> bool {
         /// Timeout for the leader's response to a request to step aside.
         const ASIDE: Duration = Duration::from_millis(100);
         let Some(leader) = leader else {
@@ -333,7 +333,7 @@ impl GroupReplica {
 
     /// Handles a request to hand leadership to a nearly caught-up voter. The leader stops accepting commands, and grants its vote
     /// once that voter has the whole log.
-    fn answer_successor(&self, successor: VoterContact) -> RaftResponse {
+    fn answer_successor(&self, successor: VoterNodeAddress) -> RaftResponse {
         if self.server().borrow().state != ServerState::Leader {
             return RaftResponse::Done;
         }

@@ -15,10 +15,10 @@ use crate::host::config::{
 };
 use crate::host::machine_adapter::AppliedPosition;
 use crate::host::messages::{INSTALL, PIECE, SnapshotChunk, SnapshotInstallRequest};
+use crate::host::openraft_type_config::{GroupId, Vote};
 use crate::host::peer_client::PeerClientContext;
 use crate::host::state_machine::DurableStateMachine;
-use crate::host::types::{GroupId, Vote};
-use crate::single_group_types::VoterContact;
+use crate::single_group_types::VoterNodeAddress;
 
 /// Sends snapshots of a host's groups, a few at a time.
 pub(crate) struct SnapshotSender {
@@ -41,7 +41,7 @@ impl SnapshotSender {
     pub(crate) async fn send(
         &self,
         group: GroupId,
-        peer: &VoterContact,
+        peer: &VoterNodeAddress,
         vote: Vote,
     ) -> Result<Vote, String> {
         let _place = self.places.acquire().await.map_err(|e| e.to_string())?;
@@ -88,7 +88,7 @@ fn write_out(
 async fn send_pieces(
     hub: &PeerClientContext,
     group: GroupId,
-    peer: &VoterContact,
+    peer: &VoterNodeAddress,
     transfer: u64,
     file: &ScratchFile,
 ) -> Result<u64, String> {

@@ -8,7 +8,7 @@ use quorate_region::transport::{RpcClient, RpcError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::single_group_types::VoterContact;
+use crate::single_group_types::VoterNodeAddress;
 
 /// The future of an RPC response in a simulated network.
 pub type SimulatedRpcFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, RpcError>> + Send>>;
@@ -18,7 +18,7 @@ pub trait SimulatedRaftNetwork: Send + Sync {
     /// Delivers a request to `to`. The response may come late or never.
     fn carry(
         &self,
-        to: &VoterContact,
+        to: &VoterNodeAddress,
         method: &'static str,
         question: Vec<u8>,
     ) -> SimulatedRpcFuture;
@@ -38,7 +38,7 @@ impl RaftTransport {
     /// As `RpcClient::call`.
     pub(crate) async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
-        to: &VoterContact,
+        to: &VoterNodeAddress,
         method: &'static str,
         question: &Q,
         timeout: Duration,

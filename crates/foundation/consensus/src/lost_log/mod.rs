@@ -8,5 +8,5 @@
 //! - `voter_record`: the log identity that a voter stores, and the decisions based on it. Pure.
 //! - `admission`: asks the other voters, and answers them.
 
-pub(crate) mod admission;
+pub(crate) mod detect_and_rejoin;
 pub(crate) mod voter_record;

@@ -40,7 +40,7 @@ pub(crate) struct LogIdentityRecord {
 
 /// The reply to a Raft voter with an empty log, which asks whether the group knows an earlier log of it. Each log has a random id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum EarlierLogReply {
+pub(crate) enum LostLogCheckReply {
     /// No earlier Raft log of the asking voter is known. Holds the random id of the replying voter's own log.
     NoOther(LogInstanceId),
     /// The group knows the requesting voter under another log id, so that voter has lost its log.
@@ -76,33 +76,33 @@ impl LogIdentityRecord {
     }
 
     /// Whether this voter knows an earlier Raft log of `voter`, that is, one whose random id differs from `birth`.
-    pub(crate) fn recognize(&self, voter: VoterId, birth: LogInstanceId) -> EarlierLogReply {
+    pub(crate) fn recognize(&self, voter: VoterId, birth: LogInstanceId) -> LostLogCheckReply {
         match &self.standing {
-            VoterAdmissionStatus::Unsure => EarlierLogReply::NoOther(self.birth),
+            VoterAdmissionStatus::Unsure => LostLogCheckReply::NoOther(self.birth),
             VoterAdmissionStatus::Founder(births) if births.get(&voter) == Some(&birth) => {
-                EarlierLogReply::NoOther(self.birth)
+                LostLogCheckReply::NoOther(self.birth)
             }
             VoterAdmissionStatus::Founder(_)
             | VoterAdmissionStatus::Removed
-            | VoterAdmissionStatus::Member => EarlierLogReply::Another,
+            | VoterAdmissionStatus::Member => LostLogCheckReply::Another,
         }
     }
 }
 
 /// Decides from the others' replies whether a voter with an empty log is new, or has lost its log. A missing reply is `None`.
 pub(crate) fn decide_standing(
-    answers: &BTreeMap<VoterId, Option<EarlierLogReply>>,
+    answers: &BTreeMap<VoterId, Option<LostLogCheckReply>>,
 ) -> EmptyLogVerdict {
     if answers
         .values()
-        .any(|a| *a == Some(EarlierLogReply::Another))
+        .any(|a| *a == Some(LostLogCheckReply::Another))
     {
         return EmptyLogVerdict::Forgot;
     }
     answers
         .iter()
         .map(|(voter, answer)| match answer {
-            Some(EarlierLogReply::NoOther(birth)) => Some((*voter, *birth)),
+            Some(LostLogCheckReply::NoOther(birth)) => Some((*voter, *birth)),
             _ => None,
         })
         .collect::<Option<BTreeMap<_, _>>>()
@@ -121,14 +121,14 @@ mod tests {
     const ONE: LogInstanceId = LogInstanceId(11);
     const TWO: LogInstanceId = LogInstanceId(22);
 
-    fn answers(of: [Option<EarlierLogReply>; 2]) -> BTreeMap<VoterId, Option<EarlierLogReply>> {
+    fn answers(of: [Option<LostLogCheckReply>; 2]) -> BTreeMap<VoterId, Option<LostLogCheckReply>> {
         (2..).zip(of).collect()
     }
 
     #[test]
     fn a_voter_is_a_founder_only_by_the_word_of_all_others() {
-        let none = Some(EarlierLogReply::NoOther(ONE));
-        let another = Some(EarlierLogReply::Another);
+        let none = Some(LostLogCheckReply::NoOther(ONE));
+        let another = Some(LostLogCheckReply::Another);
         let founder = EmptyLogVerdict::Founder(BTreeMap::from([(2, ONE), (3, ONE)]));
         for (given, verdict) in [
             ([None, None], EmptyLogVerdict::Wait),
@@ -152,12 +152,20 @@ mod tests {
             (
                 VoterAdmissionStatus::Unsure,
                 ONE,
-                EarlierLogReply::NoOther(TWO),
+                LostLogCheckReply::NoOther(TWO),
             ),
-            (founder.clone(), ONE, EarlierLogReply::NoOther(TWO)),
-            (founder, TWO, EarlierLogReply::Another),
-            (VoterAdmissionStatus::Member, ONE, EarlierLogReply::Another),
-            (VoterAdmissionStatus::Removed, ONE, EarlierLogReply::Another),
+            (founder.clone(), ONE, LostLogCheckReply::NoOther(TWO)),
+            (founder, TWO, LostLogCheckReply::Another),
+            (
+                VoterAdmissionStatus::Member,
+                ONE,
+                LostLogCheckReply::Another,
+            ),
+            (
+                VoterAdmissionStatus::Removed,
+                ONE,
+                LostLogCheckReply::Another,
+            ),
         ] {
             let memory = of(standing);
             assert_eq!(memory.recognize(3, birth), recognition, "{memory:?}");
@@ -175,7 +183,7 @@ mod tests {
         random: StdRng,
         voters: BTreeMap<VoterId, LogIdentityRecord>,
         /// For each voter, the other voters' replies about its log id that it has received since its last start.
-        heard: BTreeMap<VoterId, BTreeMap<VoterId, Option<EarlierLogReply>>>,
+        heard: BTreeMap<VoterId, BTreeMap<VoterId, Option<LostLogCheckReply>>>,
         /// The pairs of voters' logs that were in the group at the same time, and so may have formed a quorum.
         together: BTreeSet<((VoterId, LogInstanceId), (VoterId, LogInstanceId))>,
     }

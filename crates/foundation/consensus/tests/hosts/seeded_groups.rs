@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use quorate_consensus::{
-    DurableStateMachine, GroupId, InitialVoters, RaftHostConfig, VoterContact, voters_at,
+    DurableStateMachine, GroupId, InitialVoters, RaftHostConfig, VoterNodeAddress, voters_at,
 };
 
 use crate::test_cluster::{KeyValueMachine, RaftTestCluster, ThreeReplicaGroup};
@@ -77,7 +77,7 @@ async fn a_state_that_no_entry_was_applied_to_says_what_it_stands_for() {
     let origin = InitialVoters {
         // The other voters are not there, so that nothing is committed.
         voters: ["us-east-1a-1", "us-east-1b-1", "us-east-1c-1"]
-            .map(|node| VoterContact {
+            .map(|node| VoterNodeAddress {
                 node: node.parse().unwrap(),
                 address: world.voter(0).address,
             })

@@ -13,7 +13,7 @@ use std::time::Duration;
 use quorate_base::RegionName;
 use quorate_consensus::{
     DurableStateMachine, GroupError, GroupId, HostedGroupHandle, InitialVoters, InjectedFaults,
-    LoggedCommand, MultiRaftHost, RaftHostConfig, VoterContact,
+    LoggedCommand, MultiRaftHost, RaftHostConfig, VoterNodeAddress,
 };
 use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
 use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
@@ -145,7 +145,7 @@ impl DurableStateMachine for KeyValueMachine {
 }
 
 /// A Raft host and its Tokio runtime. Dropping the runtime closes the host's connections, as the exit of a process would.
-pub(crate) struct RunningRaftHost {
+pub(crate) struct RunningTestRaftHost {
     caller: Arc<RpcClient>,
     pub(crate) host: Arc<MultiRaftHost>,
     runtime: Runtime,
@@ -157,7 +157,7 @@ pub(crate) struct RaftTestCluster {
     map: InitialRegionLayout,
     pub(crate) config: RaftHostConfig,
     pub(crate) faults: Vec<Arc<InjectedFaults>>,
-    running: Vec<Option<RunningRaftHost>>,
+    running: Vec<Option<RunningTestRaftHost>>,
 }
 
 impl RaftTestCluster {
@@ -187,15 +187,15 @@ impl RaftTestCluster {
         world
     }
 
-    pub(crate) fn voter(&self, at: usize) -> VoterContact {
+    pub(crate) fn voter(&self, at: usize) -> VoterNodeAddress {
         let node = &self.map.nodes[at];
-        VoterContact {
+        VoterNodeAddress {
             node: node.id.clone(),
             address: node.address,
         }
     }
 
-    pub(crate) fn voters(&self, at: impl IntoIterator<Item = usize>) -> Vec<VoterContact> {
+    pub(crate) fn voters(&self, at: impl IntoIterator<Item = usize>) -> Vec<VoterNodeAddress> {
         at.into_iter().map(|at| self.voter(at)).collect()
     }
 
@@ -244,7 +244,7 @@ impl RaftTestCluster {
             host
         });
         let host = started.await.unwrap();
-        self.running[at] = Some(RunningRaftHost {
+        self.running[at] = Some(RunningTestRaftHost {
             caller: kept_caller,
             host,
             runtime,

@@ -28,16 +28,16 @@ pub(super) fn register(database: &Arc<EncryptedDatabaseState>) {
 }
 
 /// An open database that may hold unencrypted values.
-pub struct PlaintextMigrationHandle(Arc<EncryptedDatabaseState>);
+pub struct PartlyEncryptedDatabase(Arc<EncryptedDatabaseState>);
 
-impl PlaintextMigrationHandle {
+impl PartlyEncryptedDatabase {
     /// This process's databases below a folder that may hold unencrypted values.
-    pub fn below(folder: &Path) -> Vec<PlaintextMigrationHandle> {
+    pub fn below(folder: &Path) -> Vec<PartlyEncryptedDatabase> {
         let all = UNFINISHED.lock().unwrap_or_else(PoisonError::into_inner);
         all.iter()
             .filter_map(Weak::upgrade)
             .filter(|open| open.folder.starts_with(folder) && !open.mark.is_complete())
-            .map(PlaintextMigrationHandle)
+            .map(PartlyEncryptedDatabase)
             .collect()
     }
 
@@ -143,17 +143,13 @@ mod tests {
         };
         let wanted = |n: u32| [Some(OLD.as_bytes()), Some(b"new"), None][n as usize % 3];
         let (rows, db) = open();
-        PlaintextMigrationHandle::below(folder)[0]
+        PartlyEncryptedDatabase::below(folder)[0]
             .step(rows.raw(), Bound::Unbounded)
             .unwrap();
         drop((rows, db));
         let (rows, db) = open();
         std::thread::scope(|threads| {
-            threads.spawn(|| {
-                PlaintextMigrationHandle::below(folder)[0]
-                    .encrypt()
-                    .unwrap()
-            });
+            threads.spawn(|| PartlyEncryptedDatabase::below(folder)[0].encrypt().unwrap());
             for n in (0..ROWS).map(|n| n * 7_919 % ROWS).filter(|n| n % 3 > 0) {
                 let mut batch = db.batch();
                 match wanted(n) {
@@ -163,7 +159,7 @@ mod tests {
                 batch.commit().unwrap();
             }
         });
-        assert!(!shows_old_values(folder) && PlaintextMigrationHandle::below(folder).is_empty());
+        assert!(!shows_old_values(folder) && PartlyEncryptedDatabase::below(folder).is_empty());
         drop((rows, db));
         assert!(
             EncryptedDatabase::open(folder, &Cipher::new(EncryptionKey::random()), |builder| {

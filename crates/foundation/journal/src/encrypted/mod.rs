@@ -3,7 +3,7 @@
 //!
 //! Invariants
 //! - Every value is written encrypted, with its key as associated data.
-//! - A value that does not decrypt counts as an older release's plaintext until [`PlaintextMigrationHandle::encrypt`] has finished. Afterwards
+//! - A value that does not decrypt counts as an older release's plaintext until [`PartlyEncryptedDatabase::encrypt`] has finished. Afterwards
 //!   it counts as corruption.
 
 #![expect(
@@ -17,4 +17,4 @@ mod migration;
 
 pub use database::{DatabaseReadSnapshot, EncryptedDatabase, EncryptedWriteBatch};
 pub use keyspace::{EncryptedKeyspace, EncryptedRow};
-pub use migration::PlaintextMigrationHandle;
+pub use migration::PartlyEncryptedDatabase;

@@ -154,14 +154,14 @@ impl Drop for SocketShutdownGuard {
 /// Frames on a blocking socket.
 pub(super) struct BlockingFrameStream {
     socket: Arc<Socket>,
-    stream: Box<dyn BlockingStream>,
+    stream: Box<dyn SendableReadWrite>,
     arrived: BytesMut,
     buffer: Vec<u8>,
 }
 
-trait BlockingStream: Read + Write + Send {}
+trait SendableReadWrite: Read + Write + Send {}
 
-impl<S: Read + Write + Send> BlockingStream for S {}
+impl<S: Read + Write + Send> SendableReadWrite for S {}
 
 impl BlockingFrameStream {
     pub(super) fn over_unix(stream: UnixStream) -> io::Result<BlockingFrameStream> {
@@ -184,7 +184,7 @@ impl BlockingFrameStream {
         ))
     }
 
-    fn new(socket: Arc<Socket>, stream: impl BlockingStream + 'static) -> BlockingFrameStream {
+    fn new(socket: Arc<Socket>, stream: impl SendableReadWrite + 'static) -> BlockingFrameStream {
         BlockingFrameStream {
             socket,
             stream: Box::new(stream),

@@ -20,7 +20,7 @@ use quorate_base::{BoxedFuture, NodeId};
 use super::blocking_connection::{BlockingFrameStream, BlockingRpcClient};
 use super::client_connection::{RpcClientConnection, RpcConnectionHandle, RpcRequestError};
 use super::connection_cache::CachedPeerConnection;
-use super::duplex;
+use super::frame_io;
 use super::same_host;
 use super::server::NOT_COUNTED;
 use super::tls::{LANE_PROTOCOL, client_config};
@@ -280,7 +280,7 @@ impl RpcClient {
         address: SocketAddr,
     ) -> std::io::Result<TlsStream<BufReader<TcpStream>>> {
         let name = ServerName::try_from(node_name(node)).map_err(std::io::Error::other)?;
-        let stream = duplex::prepare(TcpStream::connect(address).await?)?;
+        let stream = frame_io::prepare(TcpStream::connect(address).await?)?;
         let stream = tls.connect(name, stream).await?;
         let certificates = stream.get_ref().1.peer_certificates();
         let counts = certificates

@@ -11,8 +11,8 @@ use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 
 use super::MESSAGE_BYTES_MAX;
-use super::duplex::{self, FrameOutbox, FrameSendError};
 use super::frame::{RpcFrame, RpcFrameKind, method_head};
+use super::frame_io::{self, FrameOutbox, FrameSendError};
 
 /// Why an RPC request got no response. Only with `Lost` may the server have received the request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -62,7 +62,7 @@ impl RpcClientConnection {
         let driven = ConnectionEndGuard(link.clone());
         let driver = tokio::spawn(async move {
             let link = &driven.0;
-            let ended = duplex::run(reader, writer, &link.outbox, |frame| link.receive(frame));
+            let ended = frame_io::run(reader, writer, &link.outbox, |frame| link.receive(frame));
             if let Err(e) = ended.await {
                 tracing::debug!(error = %e, "a connection between nodes ended");
             }

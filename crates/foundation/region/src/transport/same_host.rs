@@ -34,19 +34,19 @@ const WORD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum outstanding one-time tokens.
 const WORDS_MAX: usize = 1_024;
 
-type SameHostToken = [u8; 32];
+type SameHostHandshakeToken = [u8; 32];
 
 /// This process's same-host RPC listeners by socket name, each with the queue from which it accepts in-memory connections.
-static OWN_DOORS: Mutex<BTreeMap<SameHostToken, mpsc::UnboundedSender<DuplexStream>>> =
+static OWN_DOORS: Mutex<BTreeMap<SameHostHandshakeToken, mpsc::UnboundedSender<DuplexStream>>> =
     Mutex::new(BTreeMap::new());
 
 /// The details for a same-host connection: the Unix socket's name, the caller's one-time token, and the value that authenticates
 /// the server.
 #[derive(Serialize, Deserialize)]
 pub(super) struct SameHostConnectionInfo {
-    name: SameHostToken,
-    opens: SameHostToken,
-    answer: SameHostToken,
+    name: SameHostHandshakeToken,
+    opens: SameHostHandshakeToken,
+    answer: SameHostHandshakeToken,
 }
 
 impl SameHostConnectionInfo {
@@ -64,7 +64,7 @@ impl SameHostConnectionInfo {
 
     async fn enter<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S) -> io::Result<S> {
         stream.write_all(&self.opens).await?;
-        let mut answer = SameHostToken::default();
+        let mut answer = SameHostHandshakeToken::default();
         stream.read_exact(&mut answer).await?;
         if answer == self.answer {
             Ok(stream)
@@ -75,23 +75,23 @@ impl SameHostConnectionInfo {
 }
 
 /// An abstract Unix socket name, in tokio's notation.
-fn path(name: &SameHostToken) -> String {
+fn path(name: &SameHostHandshakeToken) -> String {
     format!("\0quorate-{}", hex::encode(name))
 }
 
 /// A same-host RPC client that got a one-time token, and has not connected yet.
 struct ExpectedLocalClient {
     requester: AuthenticatedRpcCaller,
-    answer: SameHostToken,
+    answer: SameHostHandshakeToken,
     since: Instant,
 }
 
 /// The Unix socket listener for callers on this host.
 #[derive(Clone)]
 pub(super) struct SameHostListener {
-    name: SameHostToken,
+    name: SameHostHandshakeToken,
     listener: Arc<UnixListener>,
-    awaited: Arc<Mutex<HashMap<SameHostToken, ExpectedLocalClient>>>,
+    awaited: Arc<Mutex<HashMap<SameHostHandshakeToken, ExpectedLocalClient>>>,
 }
 
 impl SameHostListener {
@@ -146,7 +146,7 @@ impl SameHostListener {
         &self,
         stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     ) -> Option<AuthenticatedRpcCaller> {
-        let mut word = SameHostToken::default();
+        let mut word = SameHostHandshakeToken::default();
         timeout(WORD_TIMEOUT, stream.read_exact(&mut word))
             .await
             .ok()?

@@ -20,7 +20,7 @@ use webpki::EndEntityCert;
 use quorate_base::{BoxedFuture, NodeId, RegionName};
 
 use super::blocking_connection::{self, BlockingFrameStream};
-use super::duplex;
+use super::frame_io;
 use super::same_host::{self, SameHostListener};
 use super::server_connection::RpcServerConnection;
 use super::tls::{LANE_PROTOCOL, server_config};
@@ -312,7 +312,7 @@ async fn serve_connection(
     answers: &RpcServerState,
 ) {
     let peer = stream.peer_addr().ok();
-    let handshake = async { tls.accept(duplex::prepare(stream)?).await };
+    let handshake = async { tls.accept(frame_io::prepare(stream)?).await };
     let stream = match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
         Ok(Ok(stream)) => stream,
         // Log at info level only: this also happens whenever a client exits during the handshake.
@@ -391,7 +391,7 @@ impl RpcServerState {
             })
         };
         let answering = RpcServerConnection::new(router, requester);
-        let run = duplex::run(reader, writer, answering.outbox(), |frame| {
+        let run = frame_io::run(reader, writer, answering.outbox(), |frame| {
             answering.receive(frame)
         });
         tokio::select! {

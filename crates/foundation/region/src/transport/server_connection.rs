@@ -9,8 +9,8 @@ use std::task::{Context, Poll, Waker};
 use tokio::task::AbortHandle;
 
 use super::MESSAGE_BYTES_MAX;
-use super::duplex::FrameOutbox;
 use super::frame::{self, RpcFrame, RpcFrameKind};
+use super::frame_io::FrameOutbox;
 use super::server::{AuthenticatedRpcCaller, RpcHandlerFuture, RpcRouter};
 
 /// Maximum in-flight calls on one connection.
@@ -18,12 +18,12 @@ const CALLS_MAX: usize = 4_096;
 
 /// The state that a connection's calls share.
 #[derive(Default)]
-struct ServerCallTable {
+struct ServerInFlightCalls {
     outbox: FrameOutbox,
     running: Mutex<HashMap<u64, AbortHandle>>,
 }
 
-impl ServerCallTable {
+impl ServerInFlightCalls {
     fn running(&self) -> MutexGuard<'_, HashMap<u64, AbortHandle>> {
         self.running.lock().expect("no holder panics")
     }
@@ -50,7 +50,7 @@ impl ServerCallTable {
 pub(super) struct RpcServerConnection {
     router: Arc<RpcRouter>,
     requester: AuthenticatedRpcCaller,
-    calls: Arc<ServerCallTable>,
+    calls: Arc<ServerInFlightCalls>,
 }
 
 impl RpcServerConnection {
@@ -128,7 +128,7 @@ impl Drop for RpcServerConnection {
     }
 }
 
-async fn wait(calls: Arc<ServerCallTable>, call: u64, handling: RpcHandlerFuture) {
+async fn wait(calls: Arc<ServerInFlightCalls>, call: u64, handling: RpcHandlerFuture) {
     let mut given_up = ServerCallGuard {
         calls: &calls,
         call,
@@ -141,7 +141,7 @@ async fn wait(calls: Arc<ServerCallTable>, call: u64, handling: RpcHandlerFuture
 
 /// A guard that unregisters a call. If the handler panicked or was aborted, it tells the client that no response will come.
 struct ServerCallGuard<'a> {
-    calls: &'a ServerCallTable,
+    calls: &'a ServerInFlightCalls,
     call: u64,
     said: bool,
 }

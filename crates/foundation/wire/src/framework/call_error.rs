@@ -3,9 +3,9 @@
 use http::StatusCode;
 use serde_json::Value;
 
-use crate::client::ServiceErrorResponse;
-use crate::error::{ApiListenerError, UNAVAILABLE, bad};
-use crate::query::QueryError;
+use crate::error::{ApiRequestRejection, UNAVAILABLE, bad};
+use crate::in_process_client::ServiceErrorResponse;
+use crate::query::QueryParseError;
 
 /// The result of an operation.
 pub type OperationResult = Result<Value, ApiCallError>;
@@ -53,7 +53,7 @@ pub enum ApiCallError {
     Service(#[from] ServiceErrorResponse),
     /// A service-specific error, with its own status and code.
     #[error("{}", .0.message)]
-    Coded(#[from] ApiListenerError),
+    Coded(#[from] ApiRequestRejection),
 }
 
 type StatusAndCode = (StatusCode, &'static str);
@@ -93,7 +93,7 @@ impl ErrorCodeTable {
 
     /// The error that the client gets.
     #[must_use]
-    pub fn error(&self, refusal: &ApiCallError) -> ApiListenerError {
+    pub fn error(&self, refusal: &ApiCallError) -> ApiRequestRejection {
         let (status, code) = match refusal {
             ApiCallError::Unreadable(_) => self.unreadable,
             ApiCallError::Missing(_) => self.missing,
@@ -111,7 +111,7 @@ impl ErrorCodeTable {
             | ApiCallError::Contested(_) => self.unavailable,
             ApiCallError::Coded(error) => (error.status, error.code),
         };
-        ApiListenerError {
+        ApiRequestRejection {
             status,
             code,
             message: refusal.to_string(),
@@ -122,7 +122,7 @@ impl ErrorCodeTable {
 impl ApiCallError {
     /// An error with HTTP status 400 and a service-specific code, for cases that [`ErrorCodeTable`] does not cover.
     pub fn coded(code: &'static str, why: impl ToString) -> ApiCallError {
-        ApiCallError::Coded(ApiListenerError {
+        ApiCallError::Coded(ApiRequestRejection {
             status: StatusCode::BAD_REQUEST,
             code,
             message: why.to_string(),
@@ -130,8 +130,8 @@ impl ApiCallError {
     }
 }
 
-impl From<QueryError> for ApiCallError {
-    fn from(error: QueryError) -> ApiCallError {
+impl From<QueryParseError> for ApiCallError {
+    fn from(error: QueryParseError) -> ApiCallError {
         ApiCallError::coded(error.code(), error)
     }
 }

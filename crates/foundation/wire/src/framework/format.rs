@@ -8,9 +8,9 @@ use quorate_base::UnixMillis;
 
 use super::{ApiCallError, nest};
 use crate::call_permissions::target_operation;
-use crate::error::ApiListenerError;
+use crate::error::ApiRequestRejection;
 use crate::protocol::{AwsWireProtocol, respond};
-use crate::query::{QueryError, QueryForm};
+use crate::query::{QueryForm, QueryParseError};
 use crate::query_response;
 use crate::service::AuthenticatedApiCall;
 use crate::xml::XmlElement;
@@ -49,7 +49,7 @@ impl ServiceProtocol {
             let action = form
                 .root()
                 .text("Action")
-                .ok_or(QueryError::MissingAction)?;
+                .ok_or(QueryParseError::MissingAction)?;
             return Ok((
                 action.to_owned(),
                 nest(form.pairs().map(|(name, text)| (name, json!(text))))?,
@@ -90,7 +90,7 @@ impl ServiceProtocol {
         }
     }
 
-    pub(super) fn failure(self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+    pub(super) fn failure(self, request_id: &str, error: &ApiRequestRejection) -> Response<Bytes> {
         if let Some(namespace) = self.namespace() {
             return query_response::failure(
                 error.status,

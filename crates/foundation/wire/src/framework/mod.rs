@@ -3,8 +3,8 @@
 //!
 //! Must not know any resource.
 
-mod api;
 mod call_error;
+mod dispatcher;
 mod form;
 mod format;
 mod tagging;
@@ -13,8 +13,8 @@ mod tests;
 mod token_pagination;
 mod typed_parameters;
 
-pub use api::{FrameworkServiceSpec, ParsedOperationCall};
 pub use call_error::{ApiCallError, ErrorCodeTable, OperationResult, require};
+pub use dispatcher::{FrameworkServiceSpec, ParsedOperationCall};
 pub use form::nest;
 pub use format::{OperationOutput, ServiceProtocol, date};
 pub use tagging::{TagChange, TagList, TagMap};

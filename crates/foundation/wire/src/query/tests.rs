@@ -61,7 +61,7 @@ fn structures_hold_fields_and_lists_of_their_own() {
     assert_eq!(tags[0].raw("Value"), Some(""));
     assert_eq!(
         tags[0].required("Value"),
-        Err(QueryError::Missing("Tags.Tag.1.Value".into()))
+        Err(QueryParseError::Missing("Tags.Tag.1.Value".into()))
     );
 }
 
@@ -91,12 +91,12 @@ fn malformed_and_oversized_forms_are_refused() {
     let long = format!("A={}", "x".repeat(VALUE_BYTES_MAX + 1));
     assert!(matches!(
         QueryForm::parse(long.as_bytes()),
-        Err(QueryError::TooLarge(_))
+        Err(QueryParseError::TooLarge(_))
     ));
     let many: Vec<String> = (0..=PARAMETERS_MAX).map(|n| format!("P{n}=1")).collect();
     assert!(matches!(
         QueryForm::parse(many.join("&").as_bytes()),
-        Err(QueryError::TooLarge(_))
+        Err(QueryParseError::TooLarge(_))
     ));
 }
 

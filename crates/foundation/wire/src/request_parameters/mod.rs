@@ -4,7 +4,7 @@
 //! parses, validates, sets, inherits, defers and returns its value. Must not know what any parameter does.
 
 mod definition;
-mod field;
+mod record_field_mapping;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -13,5 +13,5 @@ pub use definition::{
     ParameterSupport, RequestParameterSpec, accepted_and_ignored, acted, any, checked, flag, list,
     number, only, recorded, refused, text, words,
 };
-pub use field::{ParameterBackedField, ParameterBackedRecord, UnmappedParameters};
-pub use table::{ParameterListingRow, QueryActionParams, RequestParameterTable};
+pub use record_field_mapping::{ParameterBackedField, ParameterBackedRecord, UnmappedParameters};
+pub use table::{QueryActionParams, RequestParameterSupportRow, RequestParameterTable};

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use serde::Serialize;
 
 use super::definition::{ParameterSupport, ParameterValueType, RequestParameterSpec};
-use super::field::ParameterBackedRecord;
+use super::record_field_mapping::ParameterBackedRecord;
 use crate::error::ParameterError;
 use crate::query::QueryParams;
 use crate::xml::XmlElement;
@@ -22,7 +22,7 @@ pub struct QueryActionParams<'a> {
 
 /// One parameter of one action, for listings.
 #[derive(Debug, Clone, Serialize)]
-pub struct ParameterListingRow {
+pub struct RequestParameterSupportRow {
     /// The kind of resource that the API action is about, as in `DB instances`.
     pub resource: &'static str,
     /// The API action's name.
@@ -38,7 +38,7 @@ pub struct ParameterListingRow {
 }
 
 /// A parameter's name, its definition, and the one-letter codes of the actions to which that definition applies.
-type ParameterTableEntry = (&'static str, &'static RequestParameterSpec, String);
+type ActionParameterSpecEntry = (&'static str, &'static RequestParameterSpec, String);
 
 /// The parameters of all actions on one kind of resource.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ pub struct RequestParameterTable {
     resource: &'static str,
     actions: &'static [(char, &'static str)],
     rows: &'static [&'static [RequestParameterSpec]],
-    entries: OnceLock<Vec<ParameterTableEntry>>,
+    entries: OnceLock<Vec<ActionParameterSpecEntry>>,
 }
 
 impl RequestParameterTable {
@@ -246,10 +246,10 @@ impl RequestParameterTable {
     }
 
     /// Lists every request parameter of every API action in this table, with how Quorate handles it.
-    pub fn listing(&self) -> impl Iterator<Item = ParameterListingRow> {
+    pub fn listing(&self) -> impl Iterator<Item = RequestParameterSupportRow> {
         self.actions.iter().flat_map(move |(_, action)| {
             self.of_action(action)
-                .map(move |(member, row)| ParameterListingRow {
+                .map(move |(member, row)| RequestParameterSupportRow {
                     resource: self.resource,
                     action,
                     member,
@@ -281,7 +281,7 @@ impl RequestParameterTable {
         taken.map(|(name, row, _)| (*name, *row))
     }
 
-    fn entries(&self) -> &[ParameterTableEntry] {
+    fn entries(&self) -> &[ActionParameterSpecEntry] {
         self.entries.get_or_init(|| {
             let mut entries = Vec::new();
             let mut settled = BTreeSet::new();

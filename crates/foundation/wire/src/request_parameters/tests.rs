@@ -7,7 +7,7 @@ use crate::query::QueryForm;
 use crate::xml::XmlElement;
 
 #[derive(Debug, Default, Clone, PartialEq)]
-struct SampleResource {
+struct RequestParameterTestResource {
     is_locked: bool,
     shelves: u8,
     others: UnmappedParameters,
@@ -18,7 +18,7 @@ struct SamplePendingValues {
     shelves: Option<u8>,
 }
 
-holder!(SampleResource as it { "Locked" => it.is_locked, "Shelves" => it.shelves, _ => it.others, });
+holder!(RequestParameterTestResource as it { "Locked" => it.is_locked, "Shelves" => it.shelves, _ => it.others, });
 holder!(SamplePendingValues as it { "Shelves" => it.shelves, });
 
 const ROWS: &[RequestParameterSpec] = &[
@@ -39,8 +39,8 @@ fn with<T>(action: &str, form: &str, run: impl FnOnce(&QueryActionParams<'_>) ->
     })
 }
 
-fn created(form: &str) -> Result<SampleResource, ParameterError> {
-    let mut shed = SampleResource::default();
+fn created(form: &str) -> Result<RequestParameterTestResource, ParameterError> {
+    let mut shed = RequestParameterTestResource::default();
     with("Create", form, |request| {
         SHEDS
             .check(request)

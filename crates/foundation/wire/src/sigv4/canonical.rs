@@ -2,7 +2,7 @@
 
 use http::HeaderMap;
 
-use crate::error::ApiListenerError;
+use crate::error::ApiRequestRejection;
 use crate::sigv4::errors;
 
 /// Decoded names and values of a query string, in the order in which they came.
@@ -17,7 +17,7 @@ pub(crate) fn split_target(target: &str) -> (&str, &str) {
 ///
 /// # Errors
 /// `MalformedQueryString` when an escape is cut short or is not hexadecimal.
-pub(crate) fn decode_query(query: &str) -> Result<DecodedQueryString, ApiListenerError> {
+pub(crate) fn decode_query(query: &str) -> Result<DecodedQueryString, ApiRequestRejection> {
     query
         .split('&')
         .filter(|pair| !pair.is_empty())
@@ -28,7 +28,7 @@ pub(crate) fn decode_query(query: &str) -> Result<DecodedQueryString, ApiListene
         .collect()
 }
 
-fn decode(text: &str) -> Result<Vec<u8>, ApiListenerError> {
+fn decode(text: &str) -> Result<Vec<u8>, ApiRequestRejection> {
     let digit = |byte: Option<u8>| {
         let value = byte.and_then(|b| char::from(b).to_digit(16));
         value.ok_or_else(errors::malformed_query)

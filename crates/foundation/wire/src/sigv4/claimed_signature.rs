@@ -2,7 +2,7 @@
 
 use http::HeaderMap;
 
-use crate::error::ApiListenerError;
+use crate::error::ApiRequestRejection;
 use crate::sigv4::canonical::{decode_query, split_target};
 use crate::sigv4::errors::{self, SignatureTimestamp};
 
@@ -58,7 +58,7 @@ impl CredentialScope {
         format!("{day}/{region}/{service}/{TERMINATOR}")
     }
 
-    fn read(text: &str) -> Result<CredentialScope, ApiListenerError> {
+    fn read(text: &str) -> Result<CredentialScope, ApiRequestRejection> {
         let parts: Vec<&str> = text.split('/').collect();
         let [access_key, day, region, service, terminator] = parts[..] else {
             return Err(errors::incomplete(format!(
@@ -103,7 +103,10 @@ impl ClaimedSignature {
     /// `MissingAuthenticationToken` when there is none, `IncompleteSignature` when a part is missing
     /// or misspelt, `SignatureDoesNotMatch`
     /// when its scope contradicts its date.
-    pub fn read(target: &str, headers: &HeaderMap) -> Result<ClaimedSignature, ApiListenerError> {
+    pub fn read(
+        target: &str,
+        headers: &HeaderMap,
+    ) -> Result<ClaimedSignature, ApiRequestRejection> {
         let query = decode_query(split_target(target).1)?;
         let in_query = query.iter().any(|(name, _)| name == b"X-Amz-Algorithm");
         let in_header = headers.contains_key(http::header::AUTHORIZATION);
@@ -121,7 +124,7 @@ impl ClaimedSignature {
         presented.check_scope()
     }
 
-    fn check_scope(self) -> Result<ClaimedSignature, ApiListenerError> {
+    fn check_scope(self) -> Result<ClaimedSignature, ApiRequestRejection> {
         let day = self.signed_at.day();
         if self.scope.day != day {
             return Err(errors::does_not_match(format!(
@@ -156,7 +159,7 @@ pub fn session_token(target: &str, headers: &HeaderMap) -> Option<String> {
     Some(String::from_utf8_lossy(&token).into_owned())
 }
 
-fn read_header(headers: &HeaderMap) -> Result<ClaimedSignature, ApiListenerError> {
+fn read_header(headers: &HeaderMap) -> Result<ClaimedSignature, ApiRequestRejection> {
     let text = single(headers, "authorization")?.unwrap_or_default();
     let (algorithm, parameters) = text.split_once(' ').unwrap_or((text, ""));
     if algorithm != ALGORITHM {
@@ -222,8 +225,8 @@ fn read_header(headers: &HeaderMap) -> Result<ClaimedSignature, ApiListenerError
     })
 }
 
-fn read_query(query: &[(Vec<u8>, Vec<u8>)]) -> Result<ClaimedSignature, ApiListenerError> {
-    let value = |wanted: &str| -> Result<Option<String>, ApiListenerError> {
+fn read_query(query: &[(Vec<u8>, Vec<u8>)]) -> Result<ClaimedSignature, ApiRequestRejection> {
+    let value = |wanted: &str| -> Result<Option<String>, ApiRequestRejection> {
         let mut found = query
             .iter()
             .filter(|(name, _)| name == wanted.as_bytes())
@@ -279,7 +282,7 @@ fn names(text: &str) -> Vec<String> {
 }
 
 /// The one value of a header that may come once only.
-fn single<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, ApiListenerError> {
+fn single<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, ApiRequestRejection> {
     let mut values = headers.get_all(name).iter();
     let Some(first) = values.next() else {
         return Ok(None);
@@ -292,7 +295,7 @@ fn single<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, Api
     })
 }
 
-fn bad_date(text: &str) -> ApiListenerError {
+fn bad_date(text: &str) -> ApiRequestRejection {
     errors::incomplete(format!(
         "Date must be in ISO-8601 'basic format'. Got '{text}'. See \
          http://en.wikipedia.org/wiki/ISO_8601"

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 
-use crate::error::ApiListenerError;
+use crate::error::ApiRequestRejection;
 
 /// Seconds by which a client's clock may be off, either way.
 pub(crate) const SKEW_SECONDS_MAX: i64 = 5 * 60;
@@ -78,8 +78,8 @@ impl SignatureTimestamp {
     }
 }
 
-fn refusal(status: StatusCode, code: &'static str, message: String) -> ApiListenerError {
-    ApiListenerError {
+fn refusal(status: StatusCode, code: &'static str, message: String) -> ApiRequestRejection {
+    ApiRequestRejection {
         status,
         code,
         message,
@@ -87,13 +87,13 @@ fn refusal(status: StatusCode, code: &'static str, message: String) -> ApiListen
 }
 
 /// The request carries no signature.
-pub(crate) fn missing_token() -> ApiListenerError {
+pub(crate) fn missing_token() -> ApiRequestRejection {
     let message = String::from("Request is missing Authentication Token");
     refusal(StatusCode::FORBIDDEN, "MissingAuthenticationToken", message)
 }
 
 /// A part of the signature is missing or misspelt.
-pub(crate) fn incomplete(message: impl Into<String>) -> ApiListenerError {
+pub(crate) fn incomplete(message: impl Into<String>) -> ApiRequestRejection {
     refusal(
         StatusCode::BAD_REQUEST,
         "IncompleteSignature",
@@ -102,19 +102,19 @@ pub(crate) fn incomplete(message: impl Into<String>) -> ApiListenerError {
 }
 
 /// The query string cannot be decoded.
-pub(crate) fn malformed_query() -> ApiListenerError {
+pub(crate) fn malformed_query() -> ApiRequestRejection {
     let message = String::from("The query string contains a syntax error.");
     refusal(StatusCode::NOT_FOUND, "MalformedQueryString", message)
 }
 
 /// The access key is not known.
-pub(crate) fn unknown_key() -> ApiListenerError {
+pub(crate) fn unknown_key() -> ApiRequestRejection {
     let message = String::from("The security token included in the request is invalid.");
     refusal(StatusCode::FORBIDDEN, "InvalidClientTokenId", message)
 }
 
 /// The error for a request whose signature differs from the one that the gateway computed.
-pub(crate) fn mismatch() -> ApiListenerError {
+pub(crate) fn mismatch() -> ApiRequestRejection {
     does_not_match(
         "The request signature we calculated does not match the signature you provided. Check \
          your AWS Secret Access Key and signing method. Consult the service documentation for \
@@ -123,7 +123,7 @@ pub(crate) fn mismatch() -> ApiListenerError {
 }
 
 /// Builds a `SignatureDoesNotMatch` error with this message.
-pub(crate) fn does_not_match(message: impl Into<String>) -> ApiListenerError {
+pub(crate) fn does_not_match(message: impl Into<String>) -> ApiRequestRejection {
     refusal(
         StatusCode::FORBIDDEN,
         "SignatureDoesNotMatch",
@@ -132,7 +132,7 @@ pub(crate) fn does_not_match(message: impl Into<String>) -> ApiListenerError {
 }
 
 /// The error for a signature that is too old.
-pub(crate) fn expired(signed: SignatureTimestamp, now: SignatureTimestamp) -> ApiListenerError {
+pub(crate) fn expired(signed: SignatureTimestamp, now: SignatureTimestamp) -> ApiRequestRejection {
     does_not_match(format!(
         "Signature expired: {} is now earlier than {} ({} - {} min.)",
         signed.to_basic(),
@@ -146,7 +146,7 @@ pub(crate) fn expired(signed: SignatureTimestamp, now: SignatureTimestamp) -> Ap
 pub(crate) fn not_yet_current(
     signed: SignatureTimestamp,
     now: SignatureTimestamp,
-) -> ApiListenerError {
+) -> ApiRequestRejection {
     does_not_match(format!(
         "Signature not yet current: {} is still later than {} ({} + {} min.)",
         signed.to_basic(),
@@ -157,20 +157,20 @@ pub(crate) fn not_yet_current(
 }
 
 /// A presigned request past its `X-Amz-Expires`.
-pub(crate) fn presigned_expired() -> ApiListenerError {
+pub(crate) fn presigned_expired() -> ApiRequestRejection {
     let message = String::from("Request has expired.");
     refusal(StatusCode::BAD_REQUEST, "RequestExpired", message)
 }
 
 /// The error for an `x-amz-*` header that the signature does not cover, and that could have been added in transit.
-pub(crate) fn header_not_signed(name: &str) -> ApiListenerError {
+pub(crate) fn header_not_signed(name: &str) -> ApiRequestRejection {
     let message =
         format!("There were headers present in the request which were not signed: {name}");
     refusal(StatusCode::FORBIDDEN, "AccessDenied", message)
 }
 
 /// The error for a body whose hash differs from `x-amz-content-sha256`.
-pub(crate) fn body_hash_mismatch() -> ApiListenerError {
+pub(crate) fn body_hash_mismatch() -> ApiRequestRejection {
     let message = String::from(
         "The provided 'x-amz-content-sha256' header does not match what was computed.",
     );
@@ -182,7 +182,7 @@ pub(crate) fn body_hash_mismatch() -> ApiListenerError {
 }
 
 /// The error for a chunked upload whose body does not match the chunks that its headers announce.
-pub(crate) fn bad_chunks(why: &str) -> ApiListenerError {
+pub(crate) fn bad_chunks(why: &str) -> ApiRequestRejection {
     refusal(
         StatusCode::BAD_REQUEST,
         "IncompleteBody",
@@ -191,7 +191,7 @@ pub(crate) fn bad_chunks(why: &str) -> ApiListenerError {
 }
 
 /// The error for a body that is signed chunk by chunk, which only S3 accepts.
-pub(crate) fn streaming_payload() -> ApiListenerError {
+pub(crate) fn streaming_payload() -> ApiRequestRejection {
     let message = String::from(
         "Chunk-signed payloads (x-amz-content-sha256: STREAMING-...) are not supported; sign the \
          SHA-256 of the whole body.",

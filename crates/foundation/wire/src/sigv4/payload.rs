@@ -7,7 +7,7 @@ use http::HeaderMap;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
-use crate::error::ApiListenerError;
+use crate::error::ApiRequestRejection;
 use crate::sigv4::errors;
 use crate::sigv4::signing_key::hmac;
 
@@ -78,7 +78,7 @@ impl PayloadVerifier {
     ///
     /// # Errors
     /// When a chunk is malformed, or its signature is wrong.
-    pub fn push(&mut self, piece: Bytes) -> Result<Bytes, ApiListenerError> {
+    pub fn push(&mut self, piece: Bytes) -> Result<Bytes, ApiRequestRejection> {
         match &mut self.0 {
             PayloadSigning::Whole { hash, held, .. } if !piece.is_empty() => {
                 hash.update(&piece);
@@ -93,7 +93,7 @@ impl PayloadVerifier {
     ///
     /// # Errors
     /// When the body is not the one that was signed.
-    pub fn finish(self) -> Result<Bytes, ApiListenerError> {
+    pub fn finish(self) -> Result<Bytes, ApiRequestRejection> {
         match self.0 {
             PayloadSigning::Whole {
                 claimed,
@@ -111,7 +111,7 @@ impl PayloadVerifier {
 }
 
 impl ChunkedBodyDecoder {
-    fn push(&mut self, piece: &[u8]) -> Result<Bytes, ApiListenerError> {
+    fn push(&mut self, piece: &[u8]) -> Result<Bytes, ApiRequestRejection> {
         let mut contents = BytesMut::new();
         if !self.has_ended {
             self.unread.extend_from_slice(piece);
@@ -126,7 +126,7 @@ impl ChunkedBodyDecoder {
     }
 
     /// The next chunk, once all of it has come: `SIZE;chunk-signature=HEX`, then its bytes, each with CRLF.
-    fn next(&mut self) -> Result<Option<Bytes>, ApiListenerError> {
+    fn next(&mut self) -> Result<Option<Bytes>, ApiRequestRejection> {
         let malformed = || errors::bad_chunks("one has no signature, or no size of at most 16 MiB");
         let Some(end) = self
             .unread

@@ -9,7 +9,7 @@ use super::{
     CredentialScope, SecretAccessKey, SignatureTimestamp, SignatureVerifier, SignedRequest,
     VerifiedSignature, sign,
 };
-use crate::error::ApiListenerError;
+use crate::error::ApiRequestRejection;
 
 const SECRET: &str = "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY";
 
@@ -36,15 +36,15 @@ const ACCEPTED: [(&str, &str); 10] = [
 ];
 
 #[derive(Clone)]
-struct OwnedSignedRequest {
+struct SigV4TestRequest {
     method: Method,
     target: String,
     headers: HeaderMap,
     body: Vec<u8>,
 }
 
-impl OwnedSignedRequest {
-    fn parse(text: &str) -> OwnedSignedRequest {
+impl SigV4TestRequest {
+    fn parse(text: &str) -> SigV4TestRequest {
         let (head, body) = text.split_once("\n\n").unwrap();
         let mut lines = head.lines();
         let mut start = lines.next().unwrap().splitn(3, ' ');
@@ -57,7 +57,7 @@ impl OwnedSignedRequest {
             headers.append(name, HeaderValue::from_str(value).unwrap());
         }
         let body = body.as_bytes().to_vec();
-        OwnedSignedRequest {
+        SigV4TestRequest {
             method,
             target,
             headers,
@@ -65,33 +65,33 @@ impl OwnedSignedRequest {
         }
     }
 
-    fn rds() -> OwnedSignedRequest {
-        OwnedSignedRequest::parse(fixture!("rds-describe").1)
+    fn rds() -> SigV4TestRequest {
+        SigV4TestRequest::parse(fixture!("rds-describe").1)
     }
 
-    fn presigned() -> OwnedSignedRequest {
-        OwnedSignedRequest::parse(fixture!("presigned").1)
+    fn presigned() -> SigV4TestRequest {
+        SigV4TestRequest::parse(fixture!("presigned").1)
     }
 
-    fn with(mut self, name: &'static str, value: &str) -> OwnedSignedRequest {
+    fn with(mut self, name: &'static str, value: &str) -> SigV4TestRequest {
         let value = HeaderValue::from_str(value).unwrap();
         self.headers.insert(name, value);
         self
     }
 
-    fn without(mut self, name: &str) -> OwnedSignedRequest {
+    fn without(mut self, name: &str) -> SigV4TestRequest {
         self.headers.remove(name);
         self
     }
 
-    fn authorization(self, from: &str, to: &str) -> OwnedSignedRequest {
+    fn authorization(self, from: &str, to: &str) -> SigV4TestRequest {
         let text = self.headers["authorization"].to_str().unwrap();
         let changed = text.replacen(from, to, 1);
         assert_ne!(text, changed);
         self.with("authorization", &changed)
     }
 
-    fn verify_at(&self, seconds_later: i64) -> Result<VerifiedSignature, ApiListenerError> {
+    fn verify_at(&self, seconds_later: i64) -> Result<VerifiedSignature, ApiRequestRejection> {
         let signed = SignatureTimestamp::from_basic("20150830T123600Z").unwrap();
         let now = u64::try_from(signed.plus(seconds_later).0).unwrap() * 1000;
         let request = SignedRequest {
@@ -114,14 +114,14 @@ impl OwnedSignedRequest {
 #[test]
 fn a_signature_may_leave_the_port_out_unless_it_is_presigned() {
     for (request, is_taken) in [
-        (OwnedSignedRequest::rds(), true),
-        (OwnedSignedRequest::presigned(), false),
+        (SigV4TestRequest::rds(), true),
+        (SigV4TestRequest::presigned(), false),
     ] {
         let host = format!("{}:4566", request.headers["host"].to_str().unwrap());
         assert_eq!(request.with("host", &host).verify_at(0).is_ok(), is_taken);
     }
     assert!(
-        OwnedSignedRequest::rds()
+        SigV4TestRequest::rds()
             .with("host", "elsewhere:4566")
             .verify_at(0)
             .is_err()
@@ -131,12 +131,12 @@ fn a_signature_may_leave_the_port_out_unless_it_is_presigned() {
 #[test]
 fn requests_signed_by_botocore_are_taken() {
     for (name, text) in ACCEPTED {
-        let verified = OwnedSignedRequest::parse(text).verify_at(60);
+        let verified = SigV4TestRequest::parse(text).verify_at(60);
         let verified = verified.unwrap_or_else(|refused| panic!("{name}: {refused}"));
         assert_eq!(verified.scope.access_key, "AKIDEXAMPLE", "{name}");
         assert_eq!(verified.scope.region, "us-east-1", "{name}");
     }
-    let verified = OwnedSignedRequest::rds().verify_at(0).unwrap();
+    let verified = SigV4TestRequest::rds().verify_at(0).unwrap();
     assert_eq!(verified.scope.service, "rds");
 }
 
@@ -166,23 +166,23 @@ fn published_vectors_are_taken() {
              us-east-1/service/aws4_request, SignedHeaders=host;x-amz-date, \
              Signature={signature}\n\n"
         );
-        OwnedSignedRequest::parse(&text).verify_at(0).unwrap();
+        SigV4TestRequest::parse(&text).verify_at(0).unwrap();
     }
 }
 
 #[test]
 fn a_request_that_was_changed_on_the_way_does_not_match() {
-    let mut body = OwnedSignedRequest::rds();
+    let mut body = SigV4TestRequest::rds();
     body.body.push(b'x');
-    let mut method = OwnedSignedRequest::rds();
+    let mut method = SigV4TestRequest::rds();
     method.method = Method::PUT;
-    let mut path = OwnedSignedRequest::rds();
+    let mut path = SigV4TestRequest::rds();
     path.target = String::from("/other");
-    let mut query = OwnedSignedRequest::rds();
+    let mut query = SigV4TestRequest::rds();
     query.target = String::from("/?a=b");
-    let mut presigned = OwnedSignedRequest::presigned();
+    let mut presigned = SigV4TestRequest::presigned();
     presigned.target = presigned.target.replace("DescribeDB", "DeleteDB");
-    let mut presigned_body = OwnedSignedRequest::presigned();
+    let mut presigned_body = SigV4TestRequest::presigned();
     presigned_body.body = b"Action=DeleteDBInstance".to_vec();
     for tampered in [
         body,
@@ -191,14 +191,14 @@ fn a_request_that_was_changed_on_the_way_does_not_match() {
         query,
         presigned,
         presigned_body,
-        OwnedSignedRequest::rds().with("content-type", "text/plain"),
-        OwnedSignedRequest::rds().with("host", "elsewhere"),
-        OwnedSignedRequest::rds().with("x-amz-date", "20150830T123601Z"),
-        OwnedSignedRequest::rds().authorization("us-east-1", "us-east-2"),
-        OwnedSignedRequest::rds().authorization("/rds/", "/sts/"),
-        OwnedSignedRequest::rds().authorization("Signature=0", "Signature=1"),
-        OwnedSignedRequest::rds().authorization("Signature=", "Signature=ff"),
-        OwnedSignedRequest::rds().authorization("content-type;host", "host"),
+        SigV4TestRequest::rds().with("content-type", "text/plain"),
+        SigV4TestRequest::rds().with("host", "elsewhere"),
+        SigV4TestRequest::rds().with("x-amz-date", "20150830T123601Z"),
+        SigV4TestRequest::rds().authorization("us-east-1", "us-east-2"),
+        SigV4TestRequest::rds().authorization("/rds/", "/sts/"),
+        SigV4TestRequest::rds().authorization("Signature=0", "Signature=1"),
+        SigV4TestRequest::rds().authorization("Signature=", "Signature=ff"),
+        SigV4TestRequest::rds().authorization("content-type;host", "host"),
     ] {
         assert_eq!(tampered.code(), (403, "SignatureDoesNotMatch"));
     }
@@ -208,31 +208,31 @@ fn a_request_that_was_changed_on_the_way_does_not_match() {
 fn incomplete_signatures_say_what_is_missing() {
     let cases = [
         (
-            OwnedSignedRequest::rds().authorization("Credential=", "Cred="),
+            SigV4TestRequest::rds().authorization("Credential=", "Cred="),
             "Authorization header requires 'Credential' parameter.",
         ),
         (
-            OwnedSignedRequest::rds().authorization("Signature=", "Sig="),
+            SigV4TestRequest::rds().authorization("Signature=", "Sig="),
             "Authorization header requires 'Signature' parameter.",
         ),
         (
-            OwnedSignedRequest::rds().without("x-amz-date"),
+            SigV4TestRequest::rds().without("x-amz-date"),
             "Authorization header requires existence of either a 'X-Amz-Date' or a 'Date' header.",
         ),
         (
-            OwnedSignedRequest::rds().authorization("SignedHeaders=", "SignedHeaders"),
+            SigV4TestRequest::rds().authorization("SignedHeaders=", "SignedHeaders"),
             "missing equal-sign",
         ),
         (
-            OwnedSignedRequest::rds().authorization("AWS4-HMAC-SHA256", "Basic"),
+            SigV4TestRequest::rds().authorization("AWS4-HMAC-SHA256", "Basic"),
             "Unsupported AWS 'algorithm': 'Basic'",
         ),
         (
-            OwnedSignedRequest::rds().authorization("/us-east-1", ""),
+            SigV4TestRequest::rds().authorization("/us-east-1", ""),
             "exactly 5 slash-delimited elements",
         ),
         (
-            OwnedSignedRequest::rds().with("x-amz-date", "yesterday"),
+            SigV4TestRequest::rds().with("x-amz-date", "yesterday"),
             "Date must be in ISO-8601 'basic format'",
         ),
     ];
@@ -242,48 +242,48 @@ fn incomplete_signatures_say_what_is_missing() {
         assert_eq!(refused.status, StatusCode::BAD_REQUEST);
         assert!(refused.message.contains(sentence), "{}", refused.message);
     }
-    let mut twice = OwnedSignedRequest::rds();
+    let mut twice = SigV4TestRequest::rds();
     twice.headers.append(
         "authorization",
         HeaderValue::from_static("AWS4-HMAC-SHA256 a=b"),
     );
     assert_eq!(twice.code(), (400, "IncompleteSignature"));
-    let mut both = OwnedSignedRequest::presigned();
+    let mut both = SigV4TestRequest::presigned();
     both.headers.append(
         "authorization",
         HeaderValue::from_static("AWS4-HMAC-SHA256 a=b"),
     );
     assert_eq!(both.code(), (400, "IncompleteSignature"));
-    let mut long = OwnedSignedRequest::presigned();
+    let mut long = SigV4TestRequest::presigned();
     long.target = long.target.replace("Expires=3600", "Expires=604801");
     assert_eq!(long.code(), (400, "IncompleteSignature"));
 }
 
 #[test]
 fn refusals_carry_the_codes_of_aws() {
-    let unsigned = OwnedSignedRequest::rds().without("authorization");
+    let unsigned = SigV4TestRequest::rds().without("authorization");
     assert_eq!(unsigned.code(), (403, "MissingAuthenticationToken"));
-    let unknown = OwnedSignedRequest::rds().authorization("AKIDEXAMPLE", "AKIDUNKNOWN");
+    let unknown = SigV4TestRequest::rds().authorization("AKIDEXAMPLE", "AKIDUNKNOWN");
     assert_eq!(unknown.code(), (403, "InvalidClientTokenId"));
-    let session = OwnedSignedRequest::parse(fixture!("session-token").1);
+    let session = SigV4TestRequest::parse(fixture!("session-token").1);
     assert!(super::session_token(&session.target, &session.headers).is_some());
-    let no_host = OwnedSignedRequest::rds().authorization("host;", "");
+    let no_host = SigV4TestRequest::rds().authorization("host;", "");
     assert_eq!(no_host.code(), (403, "SignatureDoesNotMatch"));
-    let other_day = OwnedSignedRequest::rds().authorization("/20150830/", "/20150831/");
+    let other_day = SigV4TestRequest::rds().authorization("/20150830/", "/20150831/");
     assert_eq!(other_day.code(), (403, "SignatureDoesNotMatch"));
-    let terminator = OwnedSignedRequest::rds().authorization("aws4_request", "aws5_request");
+    let terminator = SigV4TestRequest::rds().authorization("aws4_request", "aws5_request");
     assert_eq!(terminator.code(), (403, "SignatureDoesNotMatch"));
-    let added = OwnedSignedRequest::rds().with("x-amz-target", "DynamoDB_20120810.DeleteTable");
+    let added = SigV4TestRequest::rds().with("x-amz-target", "DynamoDB_20120810.DeleteTable");
     assert_eq!(added.code(), (403, "AccessDenied"));
-    let mut escape = OwnedSignedRequest::rds();
+    let mut escape = SigV4TestRequest::rds();
     escape.target = String::from("/?a=%4");
     assert_eq!(escape.code(), (404, "MalformedQueryString"));
-    let mut hash = OwnedSignedRequest::parse(fixture!("rds-content-hash").1);
+    let mut hash = SigV4TestRequest::parse(fixture!("rds-content-hash").1);
     hash.body.push(b'x');
     assert_eq!(hash.code(), (400, "XAmzContentSHA256Mismatch"));
     let signed = "content-type;host;x-amz-content-sha256;x-amz-date";
     let claims = |hash| {
-        OwnedSignedRequest::rds()
+        SigV4TestRequest::rds()
             .authorization("content-type;host;x-amz-date", signed)
             .with("x-amz-content-sha256", hash)
     };
@@ -296,22 +296,22 @@ fn refusals_carry_the_codes_of_aws() {
 #[test]
 fn a_header_that_describes_the_client_may_be_unsigned() {
     let described =
-        OwnedSignedRequest::rds().with("x-amz-user-agent", "aws-sdk-dotnet-coreclr/3.7.400");
+        SigV4TestRequest::rds().with("x-amz-user-agent", "aws-sdk-dotnet-coreclr/3.7.400");
     assert!(described.verify_at(0).is_ok());
 }
 
 #[test]
 fn a_skewed_clock_is_reported_with_its_offset() {
-    assert!(OwnedSignedRequest::rds().verify_at(300).is_ok());
-    assert!(OwnedSignedRequest::rds().verify_at(-300).is_ok());
-    let late = OwnedSignedRequest::rds().verify_at(301).unwrap_err();
+    assert!(SigV4TestRequest::rds().verify_at(300).is_ok());
+    assert!(SigV4TestRequest::rds().verify_at(-300).is_ok());
+    let late = SigV4TestRequest::rds().verify_at(301).unwrap_err();
     assert_eq!(late.code, "SignatureDoesNotMatch");
     assert_eq!(
         late.message,
         "Signature expired: 20150830T123600Z is now earlier than 20150830T123601Z \
          (20150830T124101Z - 5 min.)"
     );
-    let early = OwnedSignedRequest::rds().verify_at(-301).unwrap_err();
+    let early = SigV4TestRequest::rds().verify_at(-301).unwrap_err();
     assert_eq!(
         early.message,
         "Signature not yet current: 20150830T123600Z is still later than 20150830T123559Z \
@@ -321,20 +321,20 @@ fn a_skewed_clock_is_reported_with_its_offset() {
 
 #[test]
 fn a_presigned_request_holds_as_long_as_it_says() {
-    assert!(OwnedSignedRequest::presigned().verify_at(3600).is_ok());
-    let late = OwnedSignedRequest::presigned().verify_at(3601).unwrap_err();
+    assert!(SigV4TestRequest::presigned().verify_at(3600).is_ok());
+    let late = SigV4TestRequest::presigned().verify_at(3601).unwrap_err();
     assert_eq!(
         (late.status, late.code),
         (StatusCode::BAD_REQUEST, "RequestExpired")
     );
-    let early = OwnedSignedRequest::presigned().verify_at(-301).unwrap_err();
+    let early = SigV4TestRequest::presigned().verify_at(-301).unwrap_err();
     assert_eq!(early.code, "SignatureDoesNotMatch");
 }
 
 #[test]
 fn a_key_made_again_under_the_same_id_is_not_answered_from_the_kept_keys() {
     let verifier = SignatureVerifier::default();
-    let owned = OwnedSignedRequest::rds();
+    let owned = SigV4TestRequest::rds();
     let request = SignedRequest {
         method: &owned.method,
         target: &owned.target,
@@ -351,7 +351,7 @@ fn a_key_made_again_under_the_same_id_is_not_answered_from_the_kept_keys() {
 
 #[test]
 fn a_request_signed_here_is_taken_and_is_what_botocore_makes() {
-    let owned = OwnedSignedRequest::rds();
+    let owned = SigV4TestRequest::rds();
     let expected = owned.headers["authorization"].to_str().unwrap().to_owned();
     let owned = owned.without("authorization");
     let scope = CredentialScope {
@@ -374,14 +374,14 @@ fn a_request_signed_here_is_taken_and_is_what_botocore_makes() {
 #[test]
 fn a_scope_is_seen_although_the_signature_is_refused() {
     for request in [
-        OwnedSignedRequest::parse(fixture!("session-token").1),
-        OwnedSignedRequest::presigned(),
-        OwnedSignedRequest::rds().without("x-amz-date"),
+        SigV4TestRequest::parse(fixture!("session-token").1),
+        SigV4TestRequest::presigned(),
+        SigV4TestRequest::rds().without("x-amz-date"),
     ] {
         let scope = CredentialScope::peek(&request.target, &request.headers).unwrap();
         assert_eq!(scope.service, "rds");
     }
-    let unsigned = OwnedSignedRequest::rds().without("authorization");
+    let unsigned = SigV4TestRequest::rds().without("authorization");
     assert_eq!(
         CredentialScope::peek(&unsigned.target, &unsigned.headers),
         None
@@ -411,7 +411,7 @@ proptest! {
         if let Ok(value) = HeaderValue::from_str(&parameters) {
             headers.append("authorization", value);
         }
-        let owned = OwnedSignedRequest { method: Method::POST, target, headers, body };
+        let owned = SigV4TestRequest { method: Method::POST, target, headers, body };
         prop_assert!(owned.verify_at(0).is_err());
     }
 
@@ -431,7 +431,7 @@ proptest! {
         for (name, value) in names.iter().zip(&values) {
             target += &format!("&X-Amz-{name}={value}");
         }
-        let owned = OwnedSignedRequest { method: Method::GET, target, headers: HeaderMap::new(), body: Vec::new() };
+        let owned = SigV4TestRequest { method: Method::GET, target, headers: HeaderMap::new(), body: Vec::new() };
         prop_assert!(owned.verify_at(0).is_err());
     }
 }

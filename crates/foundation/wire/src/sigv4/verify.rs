@@ -6,7 +6,7 @@ use quorate_base::UnixMillis;
 use ring::digest::{SHA256, digest};
 use subtle::ConstantTimeEq;
 
-use crate::error::ApiListenerError;
+use crate::error::ApiRequestRejection;
 use crate::sigv4::canonical::{canonical_path, canonical_request, decode_query, split_target};
 use crate::sigv4::claimed_signature::{ALGORITHM, ClaimedSignature, CredentialScope};
 use crate::sigv4::errors::{self, SKEW_SECONDS_MAX, SignatureTimestamp};
@@ -55,7 +55,7 @@ impl SignatureVerifier {
         request: &SignedRequest<'_>,
         now: UnixMillis,
         secret_of: impl FnOnce(&str) -> Option<SecretAccessKey>,
-    ) -> Result<VerifiedSignature, ApiListenerError> {
+    ) -> Result<VerifiedSignature, ApiRequestRejection> {
         let presented = ClaimedSignature::read(request.target, request.headers)?;
         let seconds = i64::try_from(now.0 / 1000).unwrap_or(i64::MAX);
         check_time(&presented, SignatureTimestamp(seconds))?;
@@ -93,10 +93,10 @@ impl SignatureVerifier {
         target: &str,
         headers: &HeaderMap,
         secret: Option<&SecretAccessKey>,
-    ) -> Result<PayloadVerifier, ApiListenerError> {
+    ) -> Result<PayloadVerifier, ApiRequestRejection> {
         let signatures = |secret| {
             let presented = ClaimedSignature::read(target, headers)?;
-            Ok::<_, ApiListenerError>(ChunkSignatures {
+            Ok::<_, ApiRequestRejection>(ChunkSignatures {
                 key: self.keys.derive(&presented.scope, secret),
                 prefix: format!(
                     "{ALGORITHM}-PAYLOAD\n{}\n{}",
@@ -119,7 +119,7 @@ impl SignatureVerifier {
         presented: &ClaimedSignature,
         body_hash: &str,
         secret: &SecretAccessKey,
-    ) -> Result<String, ApiListenerError> {
+    ) -> Result<String, ApiRequestRejection> {
         let (path, query) = split_target(request.target);
         let path = if presented.scope.is_object_storage() {
             path.to_owned()
@@ -155,7 +155,7 @@ pub fn sign(
     scope: &CredentialScope,
     signed_at: SignatureTimestamp,
     secret: &SecretAccessKey,
-) -> Result<String, ApiListenerError> {
+) -> Result<String, ApiRequestRejection> {
     let mut names: Vec<String> = request.headers.keys().map(ToString::to_string).collect();
     names.sort();
     let signed_headers = names.join(";");
@@ -201,7 +201,7 @@ fn without_port(headers: &HeaderMap) -> Option<HeaderMap> {
 fn check_time(
     presented: &ClaimedSignature,
     now: SignatureTimestamp,
-) -> Result<(), ApiListenerError> {
+) -> Result<(), ApiRequestRejection> {
     let signed = presented.signed_at;
     if signed > now.plus(SKEW_SECONDS_MAX) {
         return Err(errors::not_yet_current(signed, now));
@@ -221,7 +221,7 @@ const UNSIGNED_TAKEN: [&str; 1] = ["x-amz-user-agent"];
 fn check_unsigned_headers(
     presented: &ClaimedSignature,
     headers: &HeaderMap,
-) -> Result<(), ApiListenerError> {
+) -> Result<(), ApiRequestRejection> {
     let unsigned = headers.keys().map(http::HeaderName::as_str).find(|name| {
         name.starts_with("x-amz-")
             && !UNSIGNED_TAKEN.contains(name)
@@ -232,7 +232,7 @@ fn check_unsigned_headers(
 
 /// The hash of the received body. If the client's `x-amz-content-sha256` is a hash, it must match. `UNSIGNED-PAYLOAD` is only for
 /// S3: other services require a signed body, so such a signature fails.
-fn check_body_hash(request: &SignedRequest<'_>) -> Result<String, ApiListenerError> {
+fn check_body_hash(request: &SignedRequest<'_>) -> Result<String, ApiRequestRejection> {
     let computed = hex::encode(digest(&SHA256, request.body));
     let Some(claimed) = request.headers.get(CONTENT_SHA256) else {
         return Ok(computed);

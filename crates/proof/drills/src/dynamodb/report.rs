@@ -16,12 +16,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::dynamodb::DynamoDbDrillConfig;
 use crate::dynamodb::clients::{DynamoDbHistory, EventualReadRecord};
-use crate::fault::InjectedZoneFault;
+use crate::fault::DrillFaultKind;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, seconds};
 
 /// The times of a drill's phases, counted from when the workload began.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct DynamoDbPhaseTimes {
+pub(crate) struct DynamoDbPhaseStartTimes {
     pub(crate) begun_us: u64,
     pub(crate) injected_us: u64,
     pub(crate) end_us: u64,
@@ -31,7 +31,7 @@ pub(crate) struct DynamoDbPhaseTimes {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DynamoDbVerdict {
     /// The injected fault; none if the drill ran its load without one.
-    pub fault: Option<InjectedZoneFault>,
+    pub fault: Option<DrillFaultKind>,
     /// How many clients there were.
     pub clients: u32,
     /// The random seed for the clients' operations.
@@ -79,7 +79,7 @@ impl DynamoDbVerdict {
         drill: &DynamoDbDrillConfig,
         history: &DynamoDbHistory,
         rows: &[WriteId],
-        fault_times: DynamoDbPhaseTimes,
+        fault_times: DynamoDbPhaseStartTimes,
         timeline: Vec<(u64, String)>,
     ) -> DynamoDbVerdict {
         let order = check_linearizability(&history.operations);
@@ -233,7 +233,7 @@ fn stale(operations: &[RegisterOperation], reads: &[EventualReadRecord]) -> u64 
 
 impl fmt::Display for DynamoDbVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let fault = self.fault.map_or("no fault", InjectedZoneFault::as_str);
+        let fault = self.fault.map_or("no fault", DrillFaultKind::as_str);
         writeln!(
             f,
             "Drill: {fault}, {} clients, seed {}",

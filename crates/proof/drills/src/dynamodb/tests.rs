@@ -94,7 +94,7 @@ struct NoOpFaultInjector;
 impl DrillFaultInjector for NoOpFaultInjector {
     fn inject<'a>(
         &'a self,
-        _: InjectedZoneFault,
+        _: DrillFaultKind,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
@@ -103,7 +103,7 @@ impl DrillFaultInjector for NoOpFaultInjector {
 
     fn heal<'a>(
         &'a self,
-        _: InjectedZoneFault,
+        _: DrillFaultKind,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {

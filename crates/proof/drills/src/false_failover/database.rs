@@ -7,7 +7,7 @@ use tokio::sync::Mutex;
 use tokio_postgres::Client;
 
 use crate::database_target::DatabaseTarget;
-use crate::false_failover::PolledResource;
+use crate::false_failover::DrillRequestTarget;
 use crate::region::BoxedFuture;
 
 /// Longest wait for an answer: above any failover.
@@ -53,7 +53,7 @@ impl PolledSqlTable {
     }
 }
 
-impl PolledResource for PolledSqlTable {
+impl DrillRequestTarget for PolledSqlTable {
     fn name(&self) -> &str {
         self.name
     }

@@ -32,18 +32,18 @@ impl FalseFailoverRegion for MockRegion {
 impl DrillFaultInjector for MockRegion {
     fn inject<'a>(
         &'a self,
-        fault: InjectedZoneFault,
+        fault: DrillFaultKind,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
-        assert_eq!(fault, InjectedZoneFault::PauseZone);
+        assert_eq!(fault, DrillFaultKind::PauseZone);
         self.paused.store(true, Ordering::Relaxed);
         Box::pin(std::future::ready(Ok(())))
     }
 
     fn heal<'a>(
         &'a self,
-        _: InjectedZoneFault,
+        _: DrillFaultKind,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
@@ -52,11 +52,11 @@ impl DrillFaultInjector for MockRegion {
     }
 }
 
-struct MockResource {
+struct MockPolledResource {
     refuses: bool,
 }
 
-impl PolledResource for MockResource {
+impl DrillRequestTarget for MockPolledResource {
     fn name(&self) -> &str {
         "instance"
     }
@@ -72,7 +72,7 @@ impl PolledResource for MockResource {
 }
 
 async fn run(region: MockRegion, refuses: bool) -> FalseFailoverVerdict {
-    let resource: Arc<dyn PolledResource> = Arc::new(MockResource { refuses });
+    let resource: Arc<dyn DrillRequestTarget> = Arc::new(MockPolledResource { refuses });
     let lasts = Duration::from_secs(5);
     let verdict = run_calm(&region, vec![resource], &region, lasts, &|_, _| ()).await;
     assert!(!region.paused.load(Ordering::Relaxed), "it is let go on");

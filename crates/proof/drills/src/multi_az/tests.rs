@@ -105,7 +105,7 @@ impl DrillRegion for MockFailoverRegion {
 impl DrillFaultInjector for MockFailoverRegion {
     fn inject<'a>(
         &'a self,
-        _: InjectedZoneFault,
+        _: DrillFaultKind,
         zone: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
@@ -119,7 +119,7 @@ impl DrillFaultInjector for MockFailoverRegion {
 
     fn heal<'a>(
         &'a self,
-        _: InjectedZoneFault,
+        _: DrillFaultKind,
         _: &'a ZoneName,
         _: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {

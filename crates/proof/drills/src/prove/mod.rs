@@ -12,7 +12,7 @@ mod scenario_checker;
 mod trial;
 
 pub use guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailabilityGuarantee};
-pub use probe::ProbeTarget;
+pub use probe::ProbedWriteTarget;
 pub use report::{COLUMNS, ProveResults, ScenarioMeasurements, ScenarioReport, ScenarioVerdict};
 pub use scenario::ProveScenario;
-pub use trial::FaultTrialScenarios;
+pub use trial::RunningFaultTrial;

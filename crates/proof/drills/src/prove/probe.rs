@@ -33,23 +33,23 @@ const READ_BACK_WITHIN: Duration = Duration::from_secs(60);
 const READ_BACK_EVERY: Duration = Duration::from_millis(200);
 
 /// A unit that accepts writes independently: a database, a shard, a node of a cache, or one region of a global table.
-pub struct ProbeTarget {
+pub struct ProbedWriteTarget {
     name: String,
     ledger: Arc<dyn WriteLedger>,
     reads: Arc<dyn ReadableLedger>,
     promise: ServiceGuarantees,
 }
 
-impl ProbeTarget {
+impl ProbedWriteTarget {
     /// Describes a database, shard or node to probe. `name` appears in messages, as in "shard 2". `ledger`, which takes the test
     /// writes, must be empty.
     pub fn new(
         name: &str,
         ledger: impl WriteLedger + ReadableLedger + 'static,
         promise: ServiceGuarantees,
-    ) -> ProbeTarget {
+    ) -> ProbedWriteTarget {
         let ledger = Arc::new(ledger);
-        ProbeTarget {
+        ProbedWriteTarget {
             name: name.to_owned(),
             reads: ledger.clone(),
             ledger,
@@ -75,7 +75,7 @@ impl ProbeTarget {
 
 /// The writers and readers that run against one database, shard or node. Dropping it stops them.
 pub(super) struct ProbeClients {
-    part: ProbeTarget,
+    part: ProbedWriteTarget,
     pub(super) workload: RunningWorkload,
     pub(super) fault_times: FaultPhaseTimes,
     readings: Arc<Mutex<ReadSamples>>,
@@ -83,7 +83,7 @@ pub(super) struct ProbeClients {
 }
 
 impl ProbeClients {
-    pub(super) fn start(part: ProbeTarget) -> ProbeClients {
+    pub(super) fn start(part: ProbedWriteTarget) -> ProbeClients {
         let config = WorkloadConfig {
             clients: WRITERS,
             pause: WRITE_EVERY,
@@ -92,7 +92,7 @@ impl ProbeClients {
         };
         let workload = RunningWorkload::start(&part.ledger, config);
         let readings = Arc::<Mutex<ReadSamples>>::default();
-        let client = || ProbeReader {
+        let client = || ReadAfterWriteSampler {
             reads: part.reads.clone(),
             reader: None,
             recorder: workload.recorder(),
@@ -154,14 +154,14 @@ struct UnseenAcknowledgedWrite {
     sighting: usize,
 }
 
-struct ProbeReader {
+struct ReadAfterWriteSampler {
     reads: Arc<dyn ReadableLedger>,
     reader: Option<Box<dyn ReadSession>>,
     recorder: Arc<WriteRecorder>,
     readings: Arc<Mutex<ReadSamples>>,
 }
 
-impl ProbeReader {
+impl ReadAfterWriteSampler {
     /// Reads each sampled write right after its acknowledgement. Without new writes it rereads the last one, to show that reads
     /// still work.
     async fn sample(mut self, missed: mpsc::UnboundedSender<UnseenAcknowledgedWrite>) {

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use tokio::time::sleep;
 
 use super::guarantees::WriteAvailabilityGuarantee;
-use super::probe::{ProbeClients, ProbeTarget};
+use super::probe::{ProbeClients, ProbedWriteTarget};
 use super::report::ScenarioReport;
 use super::scenario::ProveScenario;
 use super::scenario_checker::{FaultPhaseTimes, verify};
@@ -22,21 +22,21 @@ const WRITES_WITHIN: Duration = Duration::from_secs(60);
 const WAIT_FOR_MIN: Duration = Duration::from_secs(5);
 
 /// A set of scenarios whose clients are running, to be measured under one fault.
-pub struct FaultTrialScenarios {
+pub struct RunningFaultTrial {
     rows: Vec<(ProveScenario, Vec<ProbeClients>)>,
     phase: Duration,
 }
 
-impl FaultTrialScenarios {
+impl RunningFaultTrial {
     /// Starts the clients, and lets them work undisturbed for one `phase`.
     ///
     /// # Errors
     /// When a probed database, shard or node takes no writes even without a fault.
     pub async fn begin(
-        rows: Vec<(ProveScenario, Vec<ProbeTarget>)>,
+        rows: Vec<(ProveScenario, Vec<ProbedWriteTarget>)>,
         phase: Duration,
-    ) -> anyhow::Result<FaultTrialScenarios> {
-        let start = |(row, parts): (ProveScenario, Vec<ProbeTarget>)| {
+    ) -> anyhow::Result<RunningFaultTrial> {
+        let start = |(row, parts): (ProveScenario, Vec<ProbedWriteTarget>)| {
             (
                 row,
                 parts
@@ -53,7 +53,7 @@ impl FaultTrialScenarios {
             }
         }
         sleep(phase).await;
-        Ok(FaultTrialScenarios { rows, phase })
+        Ok(RunningFaultTrial { rows, phase })
     }
 
     /// Drops a scenario that the fault would not affect, and stops its clients.
@@ -186,9 +186,9 @@ mod tests {
         };
         let rows = vec![(
             row,
-            vec![ProbeTarget::new("it", store.clone(), row.promise())],
+            vec![ProbedWriteTarget::new("it", store.clone(), row.promise())],
         )];
-        let trial = FaultTrialScenarios::begin(rows, Duration::from_secs(1))
+        let trial = RunningFaultTrial::begin(rows, Duration::from_secs(1))
             .await
             .unwrap();
         let strike = async {

@@ -5,7 +5,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use quorate_base::ZoneName;
-use quorate_drills::{BoxedFuture, DrillFaultInjector, InjectedZoneFault};
+use quorate_drills::{BoxedFuture, DrillFaultInjector, DrillFaultKind};
 use quorate_installation::control_socket_client::{
     ControlSocketCommand, NodeListingRow, ask_control,
 };
@@ -27,21 +27,21 @@ impl ZoneFaultInjector {
         Ok((row.pid.context("it runs")?, row))
     }
 
-    async fn act(&self, fault: InjectedZoneFault, zone: &ZoneName) -> anyhow::Result<()> {
+    async fn act(&self, fault: DrillFaultKind, zone: &ZoneName) -> anyhow::Result<()> {
         match fault {
-            InjectedZoneFault::KillZone => {
+            DrillFaultKind::KillZone => {
                 ask_control(&self.layout, &ControlSocketCommand::Kill(zone.clone())).await?;
             }
-            InjectedZoneFault::PauseZone => {
+            DrillFaultKind::PauseZone => {
                 ask_control(&self.layout, &ControlSocketCommand::Pause(zone.clone())).await?;
             }
-            InjectedZoneFault::KillNode => {
+            DrillFaultKind::KillNode => {
                 kill(Pid::from_raw(self.node(zone).await?.0), Signal::SIGKILL)?
             }
-            InjectedZoneFault::PauseNode => {
+            DrillFaultKind::PauseNode => {
                 kill(Pid::from_raw(self.node(zone).await?.0), Signal::SIGSTOP)?
             }
-            InjectedZoneFault::KillEngine => {
+            DrillFaultKind::KillEngine => {
                 let (_, row) = self.node(zone).await?;
                 for engine in row.engines {
                     kill(Pid::from_raw(engine.pid), Signal::SIGKILL)?;
@@ -55,7 +55,7 @@ impl ZoneFaultInjector {
 impl DrillFaultInjector for ZoneFaultInjector {
     fn inject<'a>(
         &'a self,
-        fault: InjectedZoneFault,
+        fault: DrillFaultKind,
         zone: &'a ZoneName,
         _instance: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
@@ -64,16 +64,16 @@ impl DrillFaultInjector for ZoneFaultInjector {
 
     fn heal<'a>(
         &'a self,
-        fault: InjectedZoneFault,
+        fault: DrillFaultKind,
         zone: &'a ZoneName,
         _instance: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>> {
         Box::pin(async move {
             let action = match fault {
-                InjectedZoneFault::KillZone
-                | InjectedZoneFault::KillNode
-                | InjectedZoneFault::KillEngine => ControlSocketCommand::Start(zone.clone()),
-                InjectedZoneFault::PauseZone | InjectedZoneFault::PauseNode => {
+                DrillFaultKind::KillZone
+                | DrillFaultKind::KillNode
+                | DrillFaultKind::KillEngine => ControlSocketCommand::Start(zone.clone()),
+                DrillFaultKind::PauseZone | DrillFaultKind::PauseNode => {
                     ControlSocketCommand::Resume(zone.clone())
                 }
             };

@@ -13,7 +13,7 @@ use quorate_drills::{
     BoxedFuture, DatabaseTarget, DrillEngine, DrillInstance, DrillRegion, InstanceEvent,
     ObservedInstanceState,
 };
-use quorate_installation::client::ApiClient;
+use quorate_installation::aws_api_client::ApiClient;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_installation::region_clients::GatewayRegionClients;

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use quorate_base::{RegionName, ZoneName};
 use quorate_drills::{BoxedFuture, CallOutcome, DrillTable, ReadConsistency};
 use quorate_dynamodb::routing::{PartitionClient, RoutingTable};
-use quorate_installation::client::{ApiClient, ApiConnection, UnsignedApiCall};
+use quorate_installation::aws_api_client::{ApiClient, ApiHttpConnection, OutgoingApiCall};
 use quorate_installation::layout::DataFolder;
 use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_oracle::WriteId;
@@ -32,7 +32,7 @@ pub struct LiveTable {
     api: ApiClient,
     name: String,
     /// Each client's idle API connection.
-    connections: Mutex<HashMap<u32, ApiConnection>>,
+    connections: Mutex<HashMap<u32, ApiHttpConnection>>,
 }
 
 impl LiveTable {
@@ -93,7 +93,7 @@ impl LiveTable {
             Some(connection) if !connection.is_closed() => connection,
             _ => self.api.connect().await?,
         };
-        let call = UnsignedApiCall::dynamodb(operation, body);
+        let call = OutgoingApiCall::dynamodb(operation, body);
         let (status, answer) = self.api.send(&mut connection, call).await?;
         let mut connections = self.connections.lock().expect("no holder panics");
         connections.insert(client, connection);
@@ -125,7 +125,7 @@ impl LiveTable {
         });
         for operation in ["RegisterScalableTarget", "PutScalingPolicy"] {
             self.api
-                .call(UnsignedApiCall::scaling(operation, &target))
+                .call(OutgoingApiCall::scaling(operation, &target))
                 .await?;
         }
         self.wait_active().await

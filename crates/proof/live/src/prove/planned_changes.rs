@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use quorate_drills::{
-    DatabaseTarget, FaultTrialScenarios, PostgresLedger, ProbeTarget, ProveScenario,
+    DatabaseTarget, PostgresLedger, ProbedWriteTarget, ProveScenario, RunningFaultTrial,
 };
-use quorate_installation::client::UnsignedApiCall;
+use quorate_installation::aws_api_client::OutgoingApiCall;
 use quorate_rds::model::Instance;
 use quorate_rds::proxies::Proxy;
 
@@ -51,8 +51,12 @@ pub(super) async fn trial(
     change: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<()> {
     prover.print_progress(&format!("clients write: {row}"));
-    let parts = vec![ProbeTarget::new("the endpoint", ledger, row.promise())];
-    let trial = FaultTrialScenarios::begin(vec![(row, parts)], prover.phase).await?;
+    let parts = vec![ProbedWriteTarget::new(
+        "the endpoint",
+        ledger,
+        row.promise(),
+    )];
+    let trial = RunningFaultTrial::begin(vec![(row, parts)], prover.phase).await?;
     prover.report(
         trial
             .run(change, async { Ok(()) }, stage.wait_healthy())
@@ -94,7 +98,7 @@ pub(super) async fn add_proxy(stage: &ScenarioRegion, id: &str) -> anyhow::Resul
     let login = json!({ "username": direct.user, "password": direct.password });
     let secret = json!({ "Name": id, "SecretString": login.to_string() });
     let secret: Value = serde_json::from_slice(
-        &api.call(UnsignedApiCall::secrets("CreateSecret", &secret))
+        &api.call(OutgoingApiCall::secrets("CreateSecret", &secret))
             .await?,
     )?;
     let proxy = [

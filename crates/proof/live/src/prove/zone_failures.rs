@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::{Context, ensure};
 
 use quorate_base::ZoneName;
-use quorate_drills::{FaultTrialScenarios, ProveScenario};
+use quorate_drills::{ProveScenario, RunningFaultTrial};
 
 use super::scenario_region::ScenarioRegion;
 use super::test_resources::{ScenarioResourceKind, add_replica, parts};
@@ -116,7 +116,7 @@ async fn lose_zone(
     for row in rows {
         probed.push((*row, parts(stage, *row, zone).await?));
     }
-    let mut trial = FaultTrialScenarios::begin(probed, prover.phase).await?;
+    let mut trial = RunningFaultTrial::begin(probed, prover.phase).await?;
     // A zone failure that misses a resource's leader proves nothing. Such a scenario is repeated with another zone failure.
     let hit = led_from(stage, rows, zone).await?;
     for row in rows.iter().filter(|row| !hit.contains(row)) {
@@ -149,7 +149,7 @@ async fn lose_zone_and_copy(prover: &ScenarioRunner, stage: &ScenarioRegion) -> 
         .context("no zone has a second node")?;
     prover.print_progress(&format!("clients write: {row}"));
     let probed = vec![(row, parts(stage, row, &zone).await?)];
-    let trial = FaultTrialScenarios::begin(probed, prover.phase).await?;
+    let trial = RunningFaultTrial::begin(probed, prover.phase).await?;
     let strike = async {
         prover.print_progress(&format!("killing {} and {zone}", node.node));
         // Kill the extra node first, so that the volume has no write quorum when the writer dies, and no reader is promoted in

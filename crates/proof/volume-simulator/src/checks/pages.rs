@@ -26,7 +26,7 @@ pub(crate) fn page_is_right(
 #[cfg(test)]
 mod tests {
     use quorate_volume::protocol::{
-        ChangedByteRange, GroupIndex, LogTruncation, PageChange, RecordLogPosition, RedoRecord,
+        ChangedByteRange, GroupIndex, LogTruncation, PageChange, RedoRecord, RedoRecordHeader,
         VolumeEpoch,
     };
 
@@ -36,7 +36,7 @@ mod tests {
     fn a_lost_a_void_and_a_later_change_are_seen() {
         let mut ledger = GroundTruth::default();
         for (lsn, epoch, offset) in [(1, 1, 0), (2, 1, 1), (100, 2, 2)] {
-            let header = RecordLogPosition {
+            let header = RedoRecordHeader {
                 lsn: Lsn(lsn),
                 previous: Lsn(0),
                 epoch: VolumeEpoch(epoch),

@@ -68,9 +68,7 @@ pub(crate) fn log_is_complete(
 
 #[cfg(test)]
 mod tests {
-    use quorate_volume::protocol::{
-        PageChange, PageId, RecordLogPosition, RedoRecord, VolumeEpoch,
-    };
+    use quorate_volume::protocol::{PageChange, PageId, RedoRecord, RedoRecordHeader, VolumeEpoch};
 
     use super::*;
 
@@ -83,7 +81,7 @@ mod tests {
     }
 
     fn made(lsn: u64, epoch: u64, consistency_point: bool) -> (Lsn, GroundTruthLogRecord) {
-        let header = RecordLogPosition {
+        let header = RedoRecordHeader {
             lsn: Lsn(lsn),
             previous: Lsn(lsn - 1),
             epoch: VolumeEpoch(epoch),

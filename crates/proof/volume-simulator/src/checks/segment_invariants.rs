@@ -57,14 +57,14 @@ pub(crate) fn copy_is_intact(
 mod tests {
     use quorate_volume::protocol::{
         AnnouncedDurablePoint, LogTruncation, MembershipEpoch, PageChange, PageId,
-        RecordLogPosition, TruncationHistory,
+        RedoRecordHeader, TruncationHistory,
     };
 
     use super::*;
 
     fn records(of: &[(u64, u64, u64)]) -> BTreeMap<Lsn, RedoRecord> {
         let record = |(lsn, previous, epoch): &(u64, u64, u64)| {
-            let header = RecordLogPosition {
+            let header = RedoRecordHeader {
                 lsn: Lsn(*lsn),
                 previous: Lsn(*previous),
                 epoch: VolumeEpoch(*epoch),

@@ -3,11 +3,11 @@
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use quorate_installation::client::{ApiClient, ApiRefusal, UnsignedApiCall};
-use quorate_wire::client::{at, from_xml, text};
+use quorate_installation::aws_api_client::{ApiClient, ApiRefusal, OutgoingApiCall};
+use quorate_wire::in_process_client::{at, from_xml, text};
 
 /// A kind of resource that `connect` supports, and where its Describe response has the endpoints.
-struct ConnectableKind {
+struct ResourceEndpointLookup {
     prefix: &'static str,
     /// The resource's name in the API, such as `DBInstance`, whose action is `DescribeDBInstances`.
     noun: &'static str,
@@ -18,15 +18,15 @@ struct ConnectableKind {
 }
 
 #[rustfmt::skip]
-const KINDS: [ConnectableKind; 5] = [
-    ConnectableKind { prefix: "db", noun: "DBInstance", id: "DBInstanceIdentifier", writer: &["Endpoint"], reader: &[] },
-    ConnectableKind { prefix: "cluster", noun: "DBCluster", id: "DBClusterIdentifier", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
-    ConnectableKind {
+const KINDS: [ResourceEndpointLookup; 5] = [
+    ResourceEndpointLookup { prefix: "db", noun: "DBInstance", id: "DBInstanceIdentifier", writer: &["Endpoint"], reader: &[] },
+    ResourceEndpointLookup { prefix: "cluster", noun: "DBCluster", id: "DBClusterIdentifier", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
+    ResourceEndpointLookup {
         prefix: "cache", noun: "ReplicationGroup", id: "ReplicationGroupId",
         writer: &["ConfigurationEndpoint", "NodeGroups.PrimaryEndpoint"], reader: &["NodeGroups.ReaderEndpoint"],
     },
-    ConnectableKind { prefix: "cache", noun: "CacheCluster", id: "CacheClusterId", writer: &["ConfigurationEndpoint", "CacheNodes.Endpoint"], reader: &[] },
-    ConnectableKind { prefix: "cache", noun: "ServerlessCache", id: "ServerlessCacheName", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
+    ResourceEndpointLookup { prefix: "cache", noun: "CacheCluster", id: "CacheClusterId", writer: &["ConfigurationEndpoint", "CacheNodes.Endpoint"], reader: &[] },
+    ResourceEndpointLookup { prefix: "cache", noun: "ServerlessCache", id: "ServerlessCacheName", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
 ];
 
 /// The database or cache that `connect` opens: its Describe response, and the chosen endpoint.
@@ -36,15 +36,15 @@ pub(super) struct ConnectTarget {
     pub(super) port: String,
 }
 
-impl ConnectableKind {
+impl ResourceEndpointLookup {
     async fn describe(&self, api: &ApiClient, id: &str) -> anyhow::Result<Option<Value>> {
         let action = format!("Describe{}s", self.noun);
         let mut parameters = vec![(self.id, id)];
         parameters.extend((self.noun == "CacheCluster").then_some(("ShowCacheNodeInfo", "true")));
         let call = if self.prefix == "cache" {
-            UnsignedApiCall::caches
+            OutgoingApiCall::caches
         } else {
-            UnsignedApiCall::rds
+            OutgoingApiCall::rds
         };
         // A name that is valid in one service may be invalid in another, so treat that error as not found.
         let is_absent =
@@ -128,7 +128,7 @@ impl ConnectTarget {
     pub(super) async fn password(&self, api: &ApiClient) -> anyhow::Result<Option<String>> {
         if let Some(arn) = self.member("MasterUserSecret.SecretArn") {
             let answer: Value =
-                serde_json::from_slice(&api.call(UnsignedApiCall::secret_value(&arn)).await?)?;
+                serde_json::from_slice(&api.call(OutgoingApiCall::secret_value(&arn)).await?)?;
             return Ok(Some(text(
                 &serde_json::from_str(&text(&answer, "SecretString"))?,
                 "password",

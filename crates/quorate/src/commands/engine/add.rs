@@ -30,12 +30,12 @@ pub(super) async fn add(args: EngineAddArgs) -> anyhow::Result<()> {
     let config = InstallationConfig::load(args.host.config.as_deref())?;
     let (layout, engines) = open(&args.host, &config)?;
     make_open_folder(layout.root())?;
-    let adding = EngineInstaller {
+    let adding = EngineAddContext {
         layout: &layout,
         engines: &engines,
         tries: !args.no_trial,
     };
-    let mut progress = ProgressDisplay::default();
+    let mut progress = LayerProgressDisplay::default();
     match (args.image, args.archive, args.root) {
         (Some(name), _, _) => {
             let registry = RegistrySettings {
@@ -68,14 +68,14 @@ fn login(user: String) -> anyhow::Result<(String, String)> {
 }
 
 /// The context of one `quorate engine add` command.
-struct EngineInstaller<'a> {
+struct EngineAddContext<'a> {
     layout: &'a DataFolder,
     engines: &'a HostEngineFinder,
     /// Whether database engines are started and replicated as a test before they are added.
     tries: bool,
 }
 
-impl EngineInstaller<'_> {
+impl EngineAddContext<'_> {
     async fn add_root(&self, folder: &Path) -> anyhow::Result<()> {
         let root = folder
             .canonicalize()
@@ -102,7 +102,7 @@ impl EngineInstaller<'_> {
         &self,
         growing: StagedRootfs,
         image: &LocalContainerImage,
-        progress: &mut ProgressDisplay,
+        progress: &mut LayerProgressDisplay,
     ) -> anyhow::Result<()> {
         let root = growing.folder().join("root");
         unpack(image, &root, &mut |at| progress.show(at))?;
@@ -177,11 +177,11 @@ fn find(engines: &HostEngineFinder, root: &Path) -> anyhow::Result<Vec<Discovere
 
 /// The progress display: one line per layer, updated in place on a terminal.
 #[derive(Default)]
-struct ProgressDisplay {
+struct LayerProgressDisplay {
     last: Option<Instant>,
 }
 
-impl ProgressDisplay {
+impl LayerProgressDisplay {
     fn show(&mut self, at: PullProgress) {
         let mut out = stderr();
         // Ignore write errors: the output may be closed.

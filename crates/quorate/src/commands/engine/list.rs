@@ -7,7 +7,7 @@ use serde::Serialize;
 use quorate_installation::config::InstallationConfig;
 
 use super::open;
-use crate::cli::EngineFolderOptions;
+use crate::cli::HostFolderAndConfigOptions;
 use crate::output::{print_json, print_table};
 
 /// One row of `quorate engine list`: an engine that this host can run.
@@ -23,7 +23,7 @@ struct EngineRow {
 }
 
 /// Lists the engines that nodes on this host can run.
-pub(super) fn list(host: &EngineFolderOptions, json: bool) -> anyhow::Result<()> {
+pub(super) fn list(host: &HostFolderAndConfigOptions, json: bool) -> anyhow::Result<()> {
     let (_, engines) = open(host, &InstallationConfig::load(host.config.as_deref())?)?;
     let added = &engines.known;
     let rows: Vec<EngineRow> = engines

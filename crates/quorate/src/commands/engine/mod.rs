@@ -9,7 +9,7 @@ use quorate_engines::{EngineOsAccount, EngineVersionStore};
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 
-use crate::cli::{EngineArgs, EngineCommand, EngineFolderOptions};
+use crate::cli::{EngineArgs, EngineCommand, HostFolderAndConfigOptions};
 use crate::engines::HostEngineFinder;
 
 /// Lists the engines of this host, adds some or removes one.
@@ -27,7 +27,7 @@ pub(crate) async fn engine(args: EngineArgs) -> anyhow::Result<()> {
 
 /// Opens the host's data folder, and loads the engine versions that are available on the host.
 fn open(
-    host: &EngineFolderOptions,
+    host: &HostFolderAndConfigOptions,
     config: &InstallationConfig,
 ) -> anyhow::Result<(DataFolder, HostEngineFinder)> {
     let layout = host.data.layout()?;

@@ -15,7 +15,7 @@ use quorate_rds::model::{Instance, reported_name};
 use quorate_rds::offerings::{EngineProgram, program_version};
 
 use super::open;
-use crate::cli::{EngineFolderOptions, EngineNameAndVersion};
+use crate::cli::{EngineNameAndVersion, HostFolderAndConfigOptions};
 use crate::output::say;
 
 /// The timeout for listing a region's resources.
@@ -23,7 +23,7 @@ const ANSWER_WAIT: Duration = Duration::from_secs(10);
 
 /// Removes an engine that was added.
 pub(super) async fn remove(
-    host: &EngineFolderOptions,
+    host: &HostFolderAndConfigOptions,
     engine: &EngineNameAndVersion,
     force: bool,
 ) -> anyhow::Result<()> {

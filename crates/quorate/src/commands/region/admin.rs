@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 
 use quorate_base::NodeId;
-use quorate_control::{DIRECTORY_ID, NodeRecord, NodeSession, Txn, retry};
+use quorate_control::{DIRECTORY_ID, NodeRecord, NodeSessionStatus, Txn, retry};
 use quorate_installation::host_setup::{InvitationIssuer, host_config};
 use quorate_installation::layout::DataFolder;
 use quorate_installation::quorum_retry::retry_until_quorum;
@@ -14,11 +14,11 @@ use quorate_installation::region_setup::{load_ca, load_map, save_map};
 use quorate_recovery::{open_ca, read_key};
 use quorate_region::{
     CachedNodeDirectory, CertificateAuthority, InitialRegionLayout, NodeContactInfo,
-    NodeDirectoryUpdates, ProcessIdentity, ProcessRole,
+    NodeDirectoryRecord, ProcessIdentity, ProcessRole,
 };
 
 use crate::cli::{RegionAdminOptions, TokenRecipientOption};
-use crate::commands::host::host_command;
+use crate::commands::multi_host::host_command;
 use crate::output::say;
 
 /// The data folder from which a region's tokens are issued.
@@ -52,7 +52,7 @@ impl RegionAdminFolder {
         }
         let catalog = region.remote.catalog();
         let directory =
-            retry_until_quorum(|| catalog.read::<NodeDirectoryUpdates>(DIRECTORY_ID)).await?;
+            retry_until_quorum(|| catalog.read::<NodeDirectoryRecord>(DIRECTORY_ID)).await?;
         let directory = directory.map(|stored| stored.record).unwrap_or_default();
         let nodes = &mut admin.map.nodes;
         nodes.retain(|node| {
@@ -93,7 +93,7 @@ impl RegionAdminFolder {
     }
 
     /// Refuses all tokens of a node, and of the gateway on its host.
-    pub(super) fn refuse_host(&self, directory: &mut NodeDirectoryUpdates, node: &NodeId) {
+    pub(super) fn refuse_host(&self, directory: &mut NodeDirectoryRecord, node: &NodeId) {
         for role in self.with_gateway(&ProcessRole::Node(node.clone())) {
             directory.refuse(&role, 1);
         }
@@ -113,7 +113,7 @@ impl RegionAdminFolder {
     pub(super) async fn place(&self, node: &NodeContactInfo, out: &Path) -> anyhow::Result<()> {
         let ca = self.ca().await?;
         let region = self.reach()?;
-        let place = |directory: &mut NodeDirectoryUpdates| {
+        let place = |directory: &mut NodeDirectoryRecord| {
             directory.nodes.insert(node.id.clone(), node.address);
             self.refuse_host(directory, &node.id);
             directory.clone()
@@ -127,7 +127,7 @@ impl RegionAdminFolder {
     pub(super) fn write_token(
         &self,
         ca: &CertificateAuthority,
-        directory: &NodeDirectoryUpdates,
+        directory: &NodeDirectoryRecord,
         role: ProcessRole,
         out: &Path,
     ) -> anyhow::Result<()> {
@@ -174,7 +174,7 @@ impl RegionAdminFolder {
     }
 
     /// This folder's cached copy of the region's directory of node addresses and token revocations.
-    pub(super) fn directory(&self) -> anyhow::Result<NodeDirectoryUpdates> {
+    pub(super) fn directory(&self) -> anyhow::Result<NodeDirectoryRecord> {
         let known = CachedNodeDirectory::default();
         known.keep_in(self.layout.region(&self.map.region).join("directory"))?;
         Ok(known.current())
@@ -199,12 +199,12 @@ impl RegionAdminFolder {
     pub(super) async fn change<T>(
         &self,
         region: &GatewayRegionClients,
-        change: impl Fn(&mut NodeDirectoryUpdates) -> T,
+        change: impl Fn(&mut NodeDirectoryRecord) -> T,
     ) -> anyhow::Result<T> {
         let catalog = region.remote.catalog();
         let made = retry(|| {
             retry_until_quorum(async || {
-                let stored = catalog.read::<NodeDirectoryUpdates>(DIRECTORY_ID).await?;
+                let stored = catalog.read::<NodeDirectoryRecord>(DIRECTORY_ID).await?;
                 let mut directory = stored
                     .as_ref()
                     .map(|s| s.record.clone())
@@ -231,19 +231,21 @@ impl RegionAdminFolder {
 }
 
 /// The nodes' sessions with the catalog's leader, which show whether each node is alive.
-pub(super) struct NodeSessionList(Vec<NodeSession>);
+pub(super) struct NodeLivenessSessions(Vec<NodeSessionStatus>);
 
-impl NodeSessionList {
+impl NodeLivenessSessions {
     /// Fetches the nodes' sessions from the catalog's leader. Success implies that the catalog has a quorum.
-    pub(super) async fn from(region: &GatewayRegionClients) -> anyhow::Result<NodeSessionList> {
+    pub(super) async fn from(
+        region: &GatewayRegionClients,
+    ) -> anyhow::Result<NodeLivenessSessions> {
         let sessions = region.remote.sessions().await;
         let sessions = sessions.context(
             "a majority of the catalog's voters must be running to change the region's hosts",
         )?;
-        Ok(NodeSessionList(sessions.sessions))
+        Ok(NodeLivenessSessions(sessions.sessions))
     }
 
-    pub(super) fn session(&self, node: &NodeId) -> Option<&NodeSession> {
+    pub(super) fn session(&self, node: &NodeId) -> Option<&NodeSessionStatus> {
         self.0
             .iter()
             .find(|session| session.node == *node && session.alive)

@@ -6,14 +6,14 @@ use anyhow::{Context, ensure};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{DrainingNode, NodeRecord, Txn};
-use quorate_dynamodb::model::NodeDataFolderRecord;
+use quorate_dynamodb::model::NodeFolderAndFeatures;
 use quorate_installation::quorum_retry::retry_until_quorum;
 use quorate_installation::region_clients::GatewayRegionClients;
 use quorate_region::ProcessRole;
 
 use crate::cli::RegionAdminOptions;
-use crate::commands::region::admin::{NodeSessionList, RegionAdminFolder};
-use crate::commands::region::remaining_resources::left_on;
+use crate::commands::region::admin::{NodeLivenessSessions, RegionAdminFolder};
+use crate::commands::region::node_resources::left_on;
 use crate::output::say;
 
 /// The polling interval while a node drains.
@@ -55,7 +55,7 @@ async fn empty(
     let leaving = retry_until_quorum(|| catalog.list::<DrainingNode>()).await?;
     let leaves = |other: &NodeId| leaving.iter().any(|l| l.id == other.as_str());
     if !leaves(node) {
-        let heard = NodeSessionList::from(region).await?;
+        let heard = NodeLivenessSessions::from(region).await?;
         let mut others = admin.map.nodes.iter().filter(|other| other.id != *node);
         ensure!(
             others.any(|other| {
@@ -74,7 +74,7 @@ async fn empty(
     ));
     let mut reported = Vec::new();
     loop {
-        let heard = NodeSessionList::from(region).await;
+        let heard = NodeLivenessSessions::from(region).await;
         let is_down = heard.is_ok_and(|heard| heard.session(node).is_none());
         let left = retry_until_quorum(|| left_on(&catalog, node, is_down)).await?;
         if left.is_empty() {
@@ -107,7 +107,7 @@ pub(super) async fn remove(options: &RegionAdminOptions, node: &NodeId) -> anyho
     );
     empty(&admin, &region, node).await?;
 
-    let refuse = |directory: &mut quorate_region::NodeDirectoryUpdates| {
+    let refuse = |directory: &mut quorate_region::NodeDirectoryRecord| {
         admin.refuse_host(directory, node);
         directory.nodes.remove(node);
     };
@@ -117,8 +117,8 @@ pub(super) async fn remove(options: &RegionAdminOptions, node: &NodeId) -> anyho
         .discard::<NodeRecord>(id)
         .discard::<quorate_rds::model::HostEngineList>(id)
         .discard::<quorate_elasticache::model::HostEngineList>(id)
-        .discard::<NodeDataFolderRecord>(id)
-        .discard::<quorate_control::RollbackCounter>(id)
+        .discard::<NodeFolderAndFeatures>(id)
+        .discard::<quorate_control::DiskRollbackCounter>(id)
         .discard::<DrainingNode>(id);
     let catalog = region.remote.catalog();
     retry_until_quorum(|| catalog.commit(txn.clone())).await?;

@@ -8,12 +8,12 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 
 use quorate_base::NodeId;
-use quorate_dynamodb::model::{DataFolderId, NodeDataFolderRecord};
+use quorate_dynamodb::model::{DataFolderId, NodeFolderAndFeatures};
 use quorate_installation::region_setup::parse_node;
-use quorate_region::{NodeDirectoryUpdates, ProcessRole};
+use quorate_region::{NodeDirectoryRecord, ProcessRole};
 
 use crate::cli::{RegionAdminOptions, TokenRecipientOption};
-use crate::commands::region::admin::{NodeSessionList, RegionAdminFolder};
+use crate::commands::region::admin::{NodeLivenessSessions, RegionAdminFolder};
 use crate::node::GENERATION_KEY;
 use crate::output::say;
 
@@ -31,7 +31,7 @@ pub(super) async fn add(
         info.id
     );
 
-    let heard = NodeSessionList::from(&region).await?;
+    let heard = NodeLivenessSessions::from(&region).await?;
     ensure!(
         heard.session(&info.id).is_none(),
         "{} already exists and is running",
@@ -59,7 +59,7 @@ pub(super) async fn replace(
 ) -> anyhow::Result<()> {
     let (mut admin, region) = RegionAdminFolder::connect(options).await?;
 
-    let heard = NodeSessionList::from(&region).await?;
+    let heard = NodeLivenessSessions::from(&region).await?;
     ensure!(
         heard.session(node).is_none(),
         "{node} is alive. Stop it before you replace its host. To keep the host and get a new token, use `quorate region renew`"
@@ -72,7 +72,7 @@ pub(super) async fn replace(
     let home = region
         .remote
         .catalog()
-        .read::<NodeDataFolderRecord>(node.as_str())
+        .read::<NodeFolderAndFeatures>(node.as_str())
         .await?;
     if known.voter && home.is_none_or(|home| home.record.home != DataFolderId::LOST) {
         heard.ensure_other_voters(&map, node)?;
@@ -96,7 +96,7 @@ pub(super) async fn renew(
     let (admin, region) = RegionAdminFolder::connect(options).await?;
     let role = admin.role(of)?;
 
-    let issue = |directory: &mut NodeDirectoryUpdates| {
+    let issue = |directory: &mut NodeDirectoryRecord| {
         for role in admin.with_gateway(&role) {
             directory
                 .processes
@@ -129,7 +129,7 @@ pub(super) async fn revoke(
 
     let newest = region.remote.catalog();
     let newest = newest
-        .read::<NodeDirectoryUpdates>(quorate_control::DIRECTORY_ID)
+        .read::<NodeDirectoryRecord>(quorate_control::DIRECTORY_ID)
         .await?;
     let name = role.certificate_name();
     let newest = newest.map_or(0, |stored| stored.record.generations(&name).issued);
@@ -138,7 +138,7 @@ pub(super) async fn revoke(
         "there is only one token: make another one with `quorate region renew` first"
     );
     if let ProcessRole::Node(node) = &role
-        && let Some(session) = NodeSessionList::from(&region).await?.session(node)
+        && let Some(session) = NodeLivenessSessions::from(&region).await?.session(node)
     {
         let runs_with = session.observed.get(GENERATION_KEY);
         ensure!(
@@ -146,7 +146,7 @@ pub(super) async fn revoke(
             "{node} runs with an older token and would be cut off: restart it with --join and the newest token first"
         );
     }
-    let refuse = |directory: &mut NodeDirectoryUpdates| {
+    let refuse = |directory: &mut NodeDirectoryRecord| {
         for role in admin.with_gateway(&role) {
             let generations = directory
                 .processes

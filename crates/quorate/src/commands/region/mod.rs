@@ -4,16 +4,16 @@ mod admin;
 mod drain;
 mod hosts;
 mod links;
+mod node_resources;
 mod recovery;
-mod remaining_resources;
 mod setup;
 
 use quorate_installation::host_setup::load_config;
 
-use crate::cli::{RegionArgs, RegionCommand};
+use crate::cli::{RegionCommand, RegionCommandArgs};
 
 /// Does what the subcommand says, in the folder that holds the region's certificate authority.
-pub(crate) async fn region(args: RegionArgs) -> anyhow::Result<()> {
+pub(crate) async fn region(args: RegionCommandArgs) -> anyhow::Result<()> {
     match args.command {
         RegionCommand::Create {
             data,

@@ -8,7 +8,7 @@ use quorate_rds::clusters::member_parameters::{
 use quorate_rds::clusters::model::{
     Cluster, ClusterMajorUpgrade, ClusterMember, ClusterParameterGroup, VolumeRecord,
 };
-use quorate_rds::clusters::transitions::{self, ClusterChangeAuthor};
+use quorate_rds::clusters::record_changes::{self, MemberAgentAtEpoch};
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::ClientAccessLevel;
 use quorate_rds::model::{EventCategory, ParameterGroup};
@@ -177,7 +177,7 @@ impl MemberCatalogSnapshot {
     pub(super) async fn change(
         &self,
         host: &AuroraAgentContext,
-        change: impl Fn(&Cluster, &ClusterChangeAuthor<'_>) -> Option<Cluster>,
+        change: impl Fn(&Cluster, &MemberAgentAtEpoch<'_>) -> Option<Cluster>,
     ) -> Result<(), ReconcileError> {
         self.change_with_event(host, None, change).await
     }
@@ -187,7 +187,7 @@ impl MemberCatalogSnapshot {
         &self,
         host: &AuroraAgentContext,
         event: Option<(&str, EventCategory)>,
-        change: impl Fn(&Cluster, &ClusterChangeAuthor<'_>) -> Option<Cluster>,
+        change: impl Fn(&Cluster, &MemberAgentAtEpoch<'_>) -> Option<Cluster>,
     ) -> Result<(), ReconcileError> {
         self.try_change(host, event, change).await.map(|_| ())
     }
@@ -198,7 +198,7 @@ impl MemberCatalogSnapshot {
         &self,
         host: &AuroraAgentContext,
         draft: Option<(&str, EventCategory)>,
-        change: impl Fn(&Cluster, &ClusterChangeAuthor<'_>) -> Option<Cluster>,
+        change: impl Fn(&Cluster, &MemberAgentAtEpoch<'_>) -> Option<Cluster>,
     ) -> Result<bool, ReconcileError> {
         let catalog = &host.base.catalog;
         let written = retry(|| async {
@@ -208,7 +208,7 @@ impl MemberCatalogSnapshot {
             let Some(read) = read.filter(same) else {
                 return Ok(false);
             };
-            let at = ClusterChangeAuthor {
+            let at = MemberAgentAtEpoch {
                 member: &self.name,
                 node: &host.base.config.node,
                 epoch: self.epoch(),
@@ -218,7 +218,7 @@ impl MemberCatalogSnapshot {
             else {
                 return Ok(false);
             };
-            let mut txn = transitions::change(&read, &record);
+            let mut txn = record_changes::change(&read, &record);
             if let Some((message, category)) = draft {
                 let owner = &host.base.config.owner;
                 let (id, event) = cluster_event(at.now, owner, &read.id, message, category);

@@ -11,7 +11,7 @@ use quorate_engines::EngineError;
 use quorate_postgres::log_to_replay;
 
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
-use crate::agent::engine::{PhysicalReplicationServer, ServerProcessHandle};
+use crate::agent::engine::{PhysicallyReplicatedServer, ServerProcessHandle};
 use crate::agent::member_state::LocalMemberState;
 use crate::agent::reader::address_of_writer;
 use crate::decide::checkpoint::{WalReplayBacklog, has_successor, is_checkpoint_due};
@@ -93,7 +93,7 @@ impl LocalMemberState {
 }
 
 async fn write_checkpoints(
-    writer: Arc<dyn PhysicalReplicationServer>,
+    writer: Arc<dyn PhysicallyReplicatedServer>,
     has_successor: Arc<AtomicBool>,
 ) {
     tokio::time::sleep(FIRST_PAUSE).await;
@@ -110,7 +110,7 @@ async fn write_checkpoints(
 /// Polls the writer, and requests a checkpoint when one is due. The first poll always checkpoints: until a promoted writer has done
 /// so, no reader can refresh its snapshot of the volume or take over.
 async fn poll(
-    writer: &dyn PhysicalReplicationServer,
+    writer: &dyn PhysicallyReplicatedServer,
     before: Option<WalReplayBacklog>,
     has_successor: bool,
 ) -> Result<WalReplayBacklog, EngineError> {

@@ -13,8 +13,8 @@ use quorate_engines::{EngineError, MemberPaths};
 use quorate_rds::clusters::model::{
     AuroraEngineState, Cluster, ClusterContinuousBackup, ClusterMajorUpgrade,
 };
-use quorate_rds::clusters::transitions;
-use quorate_rds::clusters::transitions::ClusterChangeAuthor;
+use quorate_rds::clusters::record_changes;
+use quorate_rds::clusters::record_changes::MemberAgentAtEpoch;
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::{EventCategory, MajorUpgradeStage};
 use quorate_rds_agent::{
@@ -114,7 +114,7 @@ impl LocalMemberState {
         let message = "Upgrade in progress: Upgrading writer.";
         let event = Some((message, EventCategory::Maintenance));
         assignment
-            .change_with_event(&self.host, event, transitions::member_builds)
+            .change_with_event(&self.host, event, record_changes::member_builds)
             .await?;
         self.end_engine(EngineShutdownMode::InOrder).await;
         match &mut self.upgrading {
@@ -165,16 +165,16 @@ impl LocalMemberState {
             let Some(read) = clusters.find(|c| c.record.resource_id == *resource_id) else {
                 return Ok(());
             };
-            let at = ClusterChangeAuthor {
+            let at = MemberAgentAtEpoch {
                 member: assignment.name(),
                 node: &base.config.node,
                 epoch: assignment.epoch(),
                 now: UnixMillis::now(),
             };
-            let Some(record) = transitions::upgraded(&read.record, &at) else {
+            let Some(record) = record_changes::upgraded(&read.record, &at) else {
                 return Ok(());
             };
-            let mut txn = transitions::change(&read, &record);
+            let mut txn = record_changes::change(&read, &record);
             let backup = base
                 .catalog
                 .read::<ClusterContinuousBackup>(resource_id)
@@ -275,7 +275,7 @@ impl LocalMemberState {
 
 /// Returns a copy of the cluster's record to modify, if the instance in `at` is still its writer at that epoch. A node that was
 /// paused must not interfere with a later writer.
-fn written_by(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
+fn written_by(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>) -> Option<Cluster> {
     let writes = cluster.is_writer(at.member) && cluster.epoch == at.epoch;
     writes.then(|| cluster.clone())
 }

@@ -7,22 +7,24 @@ use quorate_control::{HeavyWorkTicket, key_of};
 use quorate_engines::{EngineError, MemberPaths};
 use quorate_folders::EncryptedFolder;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::cross_region::CrossRegionRelay;
 use quorate_rds::withheld_parameters::WithheldParameters;
-use quorate_rds_agent::{AnalyzeTask, MajorUpgradeTask, MemberCertificates, TempFileQuotaEnforcer};
+use quorate_rds_agent::{
+    AnalyzeTask, MajorUpgradeTask, MemberCertificateRefresher, TempFileQuotaEnforcer,
+};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::engine::{EngineRole, EngineShutdownMode, RunningEngine, ServerProcessHandle};
+use crate::agent::mount_locations::MountLocationIndex;
 use crate::agent::mount_process::{MountProcess, MountState};
-use crate::agent::mount_slot::MountSlot;
 use crate::agent::opened_epoch;
-use crate::agent::reader_replacement::ReaderReplacementState;
+use crate::agent::reader_engine_swap::ReaderEngineSwapState;
+use crate::agent::reader_view_refresh::ViewRefreshState;
 use crate::agent::serverless::ServerlessLoadMeter;
-use crate::agent::view_refresh::ViewRefreshState;
 use crate::agent::volume_stall::VolumeStallDetector;
 use crate::decide::member::{MemberStepInputs, ObservedEngineState, ObservedMountState};
 
@@ -46,12 +48,12 @@ pub(super) struct LocalMemberState {
     pub(super) resource_id: String,
     pub(super) paths: MemberPaths,
     pub(super) encrypted_folder: EncryptedFolder,
-    pub(super) certificates: MemberCertificates,
+    pub(super) certificates: MemberCertificateRefresher,
     pub(super) mount: Option<VolumeMount>,
     pub(super) engine: Option<RunningEngine>,
     /// Which of the member's two mount locations holds the serving engine. The other is for a reader's replacement engine.
-    pub(super) slot: MountSlot,
-    pub(super) succession: ReaderReplacementState,
+    pub(super) slot: MountLocationIndex,
+    pub(super) succession: ReaderEngineSwapState,
     /// The relay to a replication source in another region.
     pub(super) relay: Option<CrossRegionRelay>,
     /// The name of the replication slot that this writer uses, if its cluster replicates from a standalone DB instance.
@@ -123,14 +125,14 @@ impl LocalMemberState {
                 &base.config.node,
                 paths.root(),
             ),
-            certificates: MemberCertificates::default(),
+            certificates: MemberCertificateRefresher::default(),
             host,
             resource_id: resource_id.to_owned(),
             paths,
             mount: None,
             engine: None,
-            slot: MountSlot::First,
-            succession: ReaderReplacementState::default(),
+            slot: MountLocationIndex::First,
+            succession: ReaderEngineSwapState::default(),
             relay: None,
             source_slot: None,
             knows_global_role: false,
@@ -242,7 +244,7 @@ impl LocalMemberState {
             });
         MemberStepInputs {
             desired: cluster.desired,
-            deleted: transitions::may_stop_deleted_member(cluster, assignment.name()),
+            deleted: record_changes::may_stop_deleted_member(cluster, assignment.name()),
             paused: assignment.member().is_paused(),
             writes: assignment.writes(),
             epoch: cluster.epoch,
@@ -357,7 +359,7 @@ impl LocalMemberState {
     /// Stops this instance's engine, and then ends its mount of the volume.
     pub(super) async fn end_all(&mut self, how: EngineShutdownMode) {
         self.end_sibling().await;
-        self.succession = ReaderReplacementState::default();
+        self.succession = ReaderEngineSwapState::default();
         let serves_files = self
             .mount_state()
             .is_some_and(|state| state.ended.is_none());

@@ -12,14 +12,14 @@ use tokio::time::Instant;
 
 use quorate_control::MemberReconcileOutcome;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
-use quorate_rds::clusters::transitions;
-use quorate_rds::proxies::PlannedInterruption;
+use quorate_rds::clusters::record_changes;
+use quorate_rds::proxies::PlannedFailoverOrReboot;
 use quorate_rds_agent::{ReconcileError, disk_of};
 
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::engine::{EngineRole, EngineShutdownMode, ServerProcessHandle};
 use crate::agent::member_state::LocalMemberState;
-use crate::agent::writer::forget_slots;
+use crate::agent::writer_engine::forget_slots;
 
 /// How long a reader may fail to stream from a serving writer before it is rebuilt.
 pub(super) const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
@@ -66,7 +66,7 @@ impl LocalMemberState {
         if self.is_alone && writer.is_some() {
             tracing::info!(member = %assignment.name(), "the cluster has a writer again: the reader restarts on the current volume");
             assignment
-                .change(&self.host, transitions::member_builds)
+                .change(&self.host, record_changes::member_builds)
                 .await?;
             self.end_all(EngineShutdownMode::AtOnce).await;
             return Ok(MemberReconcileOutcome::Done);
@@ -74,7 +74,7 @@ impl LocalMemberState {
         if writer.is_some() && self.view_follows != assignment.cluster().unrepeatable_at {
             tracing::info!(member = %assignment.name(), "the writer's log does not give its data: the reader restarts on a newer view");
             assignment
-                .change(&self.host, transitions::member_builds)
+                .change(&self.host, record_changes::member_builds)
                 .await?;
             self.end_all(EngineShutdownMode::AtOnce).await;
             return Ok(MemberReconcileOutcome::Done);
@@ -125,7 +125,7 @@ impl LocalMemberState {
         assignment: &MemberCatalogSnapshot,
         server: &ServerProcessHandle,
     ) -> Result<MemberReconcileOutcome, ReconcileError> {
-        let restart = PlannedInterruption::of_reader(
+        let restart = PlannedFailoverOrReboot::of_reader(
             assignment.cluster(),
             assignment.member(),
             &self.host.base.config.node,
@@ -150,7 +150,7 @@ impl LocalMemberState {
         }
         tracing::info!(member = %assignment.name(), "the writer has higher limits than this reader: the reader restarts");
         assignment
-            .change(&self.host, transitions::member_builds)
+            .change(&self.host, record_changes::member_builds)
             .await?;
         self.end_for_restart().await;
         Ok(true)
@@ -190,7 +190,7 @@ impl LocalMemberState {
         {
             assignment
                 .change(&self.host, |cluster, at| {
-                    let mut record = transitions::reader_runs(cluster, at, address)?;
+                    let mut record = record_changes::reader_runs(cluster, at, address)?;
                     record.members.get_mut(at.member)?.draining = draining;
                     Some(record)
                 })
@@ -239,7 +239,7 @@ impl LocalMemberState {
                 let may = cannot_wait
                     || others.all(|(_, member)| cluster.runs(member) || member.is_paused());
                 ours.store(may, Ordering::Relaxed);
-                may.then(|| transitions::member_builds(cluster, at))
+                may.then(|| record_changes::member_builds(cluster, at))
                     .flatten()
             })
             .await?;
@@ -264,7 +264,7 @@ impl LocalMemberState {
         }
         tracing::warn!(member = %assignment.name(), "the reader receives no stream although the writer is running: the reader is rebuilt");
         assignment
-            .change(&self.host, transitions::member_builds)
+            .change(&self.host, record_changes::member_builds)
             .await?;
         self.end_all(EngineShutdownMode::AtOnce).await;
         Ok(MemberReconcileOutcome::Done)

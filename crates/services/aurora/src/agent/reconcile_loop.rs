@@ -4,7 +4,7 @@ use quorate_control::{
     HeavyWorkKind, HeavyWorkTicket, MemberReconcileOutcome, QUEUED, ReconcilableMember,
 };
 use quorate_rds::clusters::model::ClusterStatus;
-use quorate_rds::proxies::PlannedInterruption;
+use quorate_rds::proxies::PlannedFailoverOrReboot;
 use quorate_rds_agent::ReconcileError;
 
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
@@ -38,12 +38,12 @@ impl ReconcilableMember for LocalMemberState {
         let facts = self.facts(&assignment);
         let step = decide_member(&facts);
         if step == MemberStep::Restart && assignment.member().order.is_some() {
-            let reboot = PlannedInterruption {
+            let reboot = PlannedFailoverOrReboot {
                 reboot_of: Some(self.resource_id.clone()),
-                ..PlannedInterruption::of_members(assignment.cluster(), [assignment.member()])
+                ..PlannedFailoverOrReboot::of_members(assignment.cluster(), [assignment.member()])
             };
             if !reboot.request(&self.host.base.catalog).await? {
-                self.inputs.push(PlannedInterruption::inputs());
+                self.inputs.push(PlannedFailoverOrReboot::inputs());
                 return Ok(MemberReconcileOutcome::Waiting);
             }
         }

@@ -9,7 +9,7 @@ use quorate_control::MemberReconcileOutcome;
 use quorate_disposal::DisposalReason;
 use quorate_engines::EngineError;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds_agent::{ReconcileError, listen_address};
 use quorate_volume::VolumeLayout;
 use quorate_volume::protocol::{VolumeEpoch, VolumeId};
@@ -19,10 +19,10 @@ use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::dependencies::MountHandle;
 use crate::agent::engine::{EngineRole, EngineShutdownMode};
 use crate::agent::member_state::{LocalMemberState, VolumeMount};
+use crate::agent::mount_locations::MountLocationIndex;
 use crate::agent::mount_process::MountProcess;
-use crate::agent::mount_slot::MountSlot;
 use crate::agent::opened_epoch;
-use crate::agent::view_refresh::ViewRefreshState;
+use crate::agent::reader_view_refresh::ViewRefreshState;
 use crate::agent::volume_layout::layout_of;
 use crate::decide::member::MemberStep;
 use crate::mount_protocol::{MountMode, MountSpec};
@@ -44,7 +44,7 @@ impl LocalMemberState {
                 self.failing_since = None;
                 self.report_state(assignment, AuroraEngineState::Down, None);
                 assignment
-                    .change(&self.host, transitions::member_stopped)
+                    .change(&self.host, record_changes::member_stopped)
                     .await?;
                 return Ok(MemberReconcileOutcome::Waiting);
             }
@@ -111,7 +111,7 @@ impl LocalMemberState {
         self.end_all(EngineShutdownMode::AtOnce).await;
         // An earlier incarnation of this node may have left a stale mount.
         force_unmount(&self.paths.data());
-        self.clear_slot(MountSlot::Second);
+        self.clear_slot(MountLocationIndex::Second);
         self.paths.remove_all(&DisposalReason::Scratch)?;
         let key = AuroraMemberReport::key(&self.resource_id);
         self.host.base.lease.observe(&key, None);
@@ -126,7 +126,7 @@ impl LocalMemberState {
         let node = self.host.base.config.node.clone();
         assignment
             .change(&self.host, |cluster, at| {
-                transitions::member_cleaned_up(cluster, at.member, &node)
+                record_changes::member_cleaned_up(cluster, at.member, &node)
             })
             .await?;
         Ok(MemberReconcileOutcome::Waiting)
@@ -176,7 +176,7 @@ impl LocalMemberState {
     ) -> Result<bool, ReconcileError> {
         opened_epoch::write(self.paths.root(), assignment.epoch())?;
         assignment
-            .try_change(&self.host, None, transitions::volume_opened)
+            .try_change(&self.host, None, record_changes::volume_opened)
             .await
     }
 
@@ -189,7 +189,7 @@ impl LocalMemberState {
         let alone = !assignment.cluster().writer_runs();
         let mode = MountMode::Reader {
             view: rand::rng().random(),
-            overlay: self.overlay(MountSlot::First),
+            overlay: self.overlay(MountLocationIndex::First),
             alone,
             // A replica cluster's readers cannot switch to newer snapshots of the volume: its writer stays in recovery, so pages
             // may revert to older versions.
@@ -198,7 +198,7 @@ impl LocalMemberState {
                 && assignment.cluster().replicates.is_none(),
         };
         assignment
-            .change(&self.host, transitions::member_builds)
+            .change(&self.host, record_changes::member_builds)
             .await?;
         self.prepare_folder(assignment)?;
         if matches!(mode, MountMode::Reader { follows: true, .. })
@@ -221,8 +221,8 @@ impl LocalMemberState {
         at: Option<quorate_base::Epoch>,
     ) -> Result<(), ReconcileError> {
         self.report_state(assignment, AuroraEngineState::Mounting, None);
-        self.clear_slot(MountSlot::Second);
-        self.slot = MountSlot::First;
+        self.clear_slot(MountLocationIndex::Second);
+        self.slot = MountLocationIndex::First;
         self.mount = Some(self.spawn_mount(assignment, mode, at, self.slot).await?);
         Ok(())
     }
@@ -232,7 +232,7 @@ impl LocalMemberState {
         assignment: &MemberCatalogSnapshot,
         mode: MountMode,
         at: Option<quorate_base::Epoch>,
-        slot: MountSlot,
+        slot: MountLocationIndex,
     ) -> Result<VolumeMount, ReconcileError> {
         let base = &self.host.base;
         let mountpoint = self.mountpoint(slot);
@@ -370,11 +370,11 @@ impl LocalMemberState {
     ) -> Result<(), ReconcileError> {
         tracing::info!(member = %assignment.name(), "restarting as requested");
         assignment
-            .change(&self.host, transitions::member_builds)
+            .change(&self.host, record_changes::member_builds)
             .await?;
         self.end_for_restart().await;
         assignment
-            .change(&self.host, transitions::member_rebooted)
+            .change(&self.host, record_changes::member_rebooted)
             .await
     }
 }

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use quorate_base::{NodeId, Revision};
 use quorate_control::{CatalogError, StoredRecord, Txn, View, key_of, next_tick};
 use quorate_rds::clusters::model::{
-    Cluster, ProtectionGroup, SegmentCopyProgress, SegmentHealth, SegmentReport, VolumeRecord,
+    Cluster, ProtectionGroup, SegmentHealth, SegmentRepairProgress, SegmentReport, VolumeRecord,
     VolumeReport, VolumeWriterReport,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_volume::protocol::{
     AnnouncedDurablePoint, GroupIndex, Lsn, MembershipEpoch, SegmentId, VolumeId,
 };
@@ -18,7 +18,7 @@ use quorate_volume::{CloneOrigin, SegmentInitMode, SegmentStatus, VolumeLayout};
 
 use crate::agent::dependencies::{AuroraAgentContext, MountHandle};
 use crate::agent::volume_layout::layout_of;
-use crate::mount_protocol::MountCommand;
+use crate::mount_protocol::MountProcessCommand;
 
 /// How often the node reconciles its volume segments and mounts with the catalog.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -112,7 +112,7 @@ async fn reconcile_volume(
         send_layout(host, &layout)?;
     }
     let Some(record) = wanted_groups(host, volume)
-        .and_then(|wanted| transitions::request_protection_groups(&stored.record, wanted))
+        .and_then(|wanted| record_changes::request_protection_groups(&stored.record, wanted))
     else {
         return Ok(());
     };
@@ -271,7 +271,7 @@ fn send_layout(host: &AuroraAgentContext, layout: &VolumeLayout) -> Result<(), C
         if is_mounted
             && mount.sent_layout.lock().expect("no holder panics").as_ref() != Some(layout)
         {
-            let order = MountCommand::Layout(layout.clone());
+            let order = MountProcessCommand::Layout(layout.clone());
             if mount.orders.try_send(order).is_ok() {
                 *mount.sent_layout.lock().expect("no holder panics") = Some(layout.clone());
             }
@@ -337,7 +337,7 @@ fn segment_report(id: &SegmentId, status: &SegmentStatus, has_pages: bool) -> Se
         health,
         repair: status
             .pages_copied
-            .map(|done| SegmentCopyProgress { done, total: 0 }),
+            .map(|done| SegmentRepairProgress { done, total: 0 }),
     }
 }
 

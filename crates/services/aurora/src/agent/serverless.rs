@@ -8,12 +8,12 @@ use quorate_base::UnixMillis;
 use quorate_control::{MemberReconcileOutcome, Txn};
 use quorate_engines::{EngineError, HostCapacity};
 use quorate_rds::clusters::model::{AuroraEngineState, CapacityInHalfAcus};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{CopyLifecycleState, EventCategory};
 use quorate_rds_agent::{ReconcileError, metric_subjects};
 use quorate_volume::protocol::VolumeId;
-use quorate_volume::redo::RedoSource;
+use quorate_volume::redo_backup::SegmentRedoReader;
 
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::engine::{EngineShutdownMode, ServerProcessHandle};
@@ -204,8 +204,8 @@ impl LocalMemberState {
                 return self.resume(assignment).await;
             }
             // Pause only if the cluster's record is unchanged: any change may have been a resume for a waiting client.
-            let unchanged = |cluster: &_, at: &transitions::ClusterChangeAuthor<'_>| {
-                transitions::member_falls_asleep(cluster, at)
+            let unchanged = |cluster: &_, at: &record_changes::MemberAgentAtEpoch<'_>| {
+                record_changes::member_falls_asleep(cluster, at)
                     .filter(|_| cluster == assignment.cluster())
             };
             assignment.change(&self.host, unchanged).await?;
@@ -227,7 +227,7 @@ impl LocalMemberState {
                 Some(String::from("paused")),
             );
             if assignment
-                .try_change(&self.host, None, transitions::member_sleeps)
+                .try_change(&self.host, None, record_changes::member_sleeps)
                 .await?
             {
                 self.announce(assignment, "Successfully paused the DB instance.")
@@ -252,7 +252,7 @@ impl LocalMemberState {
         let Some(layout) = layout_of(catalog.view(), &volume)? else {
             return Ok(());
         };
-        let source = RedoSource::new(
+        let source = SegmentRedoReader::new(
             self.host.caller.clone(),
             layout,
             self.host.base.config.node.clone(),
@@ -285,7 +285,7 @@ impl LocalMemberState {
     ) -> Result<MemberReconcileOutcome, ReconcileError> {
         assignment
             .change(&self.host, |cluster, at| {
-                transitions::resumed(cluster, |name| name == at.member)
+                record_changes::resumed(cluster, |name| name == at.member)
             })
             .await?;
         Ok(MemberReconcileOutcome::Done)

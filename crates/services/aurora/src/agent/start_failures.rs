@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds_agent::ReconcileError;
 
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
@@ -45,7 +45,7 @@ impl LocalMemberState {
         }
         assignment
             .change(&self.host, |cluster, at| {
-                transitions::member_failed(cluster, at, why)
+                record_changes::member_failed(cluster, at, why)
             })
             .await
     }

@@ -6,7 +6,7 @@ use quorate_base::NodeId;
 use quorate_control::{CatalogError, NodeRecord, View};
 use quorate_rds::clusters::model::{ProtectionGroup, VolumeRecord};
 use quorate_volume::protocol::{GroupIndex, GroupMembership, VolumeId};
-use quorate_volume::{GroupLayout, SegmentNodeAddress, VolumeLayout};
+use quorate_volume::{ProtectionGroupSegments, SegmentNodeAddress, VolumeLayout};
 
 use crate::volume_format::common_format;
 
@@ -29,7 +29,7 @@ pub(super) fn layout_of(
         address: addresses[node],
         node: node.clone(),
     };
-    let group = |group: &ProtectionGroup| GroupLayout {
+    let group = |group: &ProtectionGroup| ProtectionGroupSegments {
         membership: GroupMembership {
             epoch: group.epoch,
             sets: group.sets.iter().map(|set| copies(set)).collect(),

@@ -2,11 +2,11 @@
 
 use quorate_control::{PlannedCatalogChange, StoredRecord};
 use quorate_rds::blue_green::BlueGreenDeployment;
-use quorate_rds::clusters::backup::is_archived_asleep;
+use quorate_rds::clusters::backup_roles::is_archived_asleep;
 use quorate_rds::clusters::model::{Cluster, ClusterMember};
 use quorate_rds::model::EventCategory;
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::restore::is_read;
 use crate::decide::auto_pause::{AutoPauseInputs, decide_pauses};
@@ -16,7 +16,7 @@ const ARCHIVED_WITHIN_MS: u64 = 600_000;
 
 /// Whether a paused cluster's log is overdue for archiving. That means that its writer died while pausing. Its last log records
 /// cannot be archived until the next writer declares them durable.
-fn is_archiving_overdue(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
+fn is_archiving_overdue(world: &AuroraPlanningSnapshot, cluster: &Cluster) -> bool {
     let is_late = cluster
         .asleep_since()
         .is_some_and(|since| world.now.millis_since(since) > ARCHIVED_WITHIN_MS);
@@ -27,7 +27,7 @@ fn is_archiving_overdue(world: &AuroraControllerInputs, cluster: &Cluster) -> bo
 }
 
 pub(super) fn plan_pauses(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -90,7 +90,7 @@ pub(super) fn plan_pauses(
 }
 
 /// Whether a blue/green deployment needs the cluster's writer. An unreadable record counts as yes, which prevents a pause.
-fn is_deployed(world: &AuroraControllerInputs, cluster: &str) -> bool {
+fn is_deployed(world: &AuroraPlanningSnapshot, cluster: &str) -> bool {
     !world
         .view
         .lookup(cluster, BlueGreenDeployment::needs_writers)

@@ -7,7 +7,7 @@ use rand::RngExt;
 use quorate_backup::{BASE_PAUSE_MS, BaseBackup, decide_expiry, is_base_due, retention_start};
 use quorate_base::UnixMillis;
 use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
-use quorate_rds::clusters::backup::{ArchiverAssignmentStep, bases_of, decide_archiver};
+use quorate_rds::clusters::backup_roles::{ArchiverAssignmentStep, bases_of, decide_archiver};
 use quorate_rds::clusters::model::{
     Cluster, ClusterContinuousBackup, ClusterSnapshot, ClusterStatus, VolumeCopyAttempt,
 };
@@ -15,11 +15,11 @@ use quorate_rds::events::snapshot_event;
 use quorate_rds::model::{DesiredInstanceState, EventCategory, SnapshotStatus, resource_id};
 use quorate_volume::protocol::Lsn;
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::snapshot::readers_of;
 use crate::controller::trial_restore::plan_trial;
 use crate::decide::trial_restore::is_trusted;
-use crate::decide::volume_copy::{ConsistentReadStrategy, decide_reading};
+use crate::decide::volume_copy_assignment::{VolumeCopyReadStrategy, decide_reading};
 
 const DAY_MS: u64 = 86_400_000;
 /// How long a cluster's first automated snapshot waits for a DB instance. A clone usually gets one at once, and its writer would
@@ -28,7 +28,7 @@ const INSTANCE_WAIT_MS: u64 = 20_000;
 
 /// Plans the next change to an Aurora cluster's automated backups, if one is due.
 pub(crate) fn plan_backup(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -43,7 +43,7 @@ pub(crate) fn plan_backup(
 }
 
 /// Whether a cluster's log should be archived for automated backups.
-pub(super) fn is_wanted(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
+pub(super) fn is_wanted(world: &AuroraPlanningSnapshot, cluster: &Cluster) -> bool {
     world.aurora.backs_up
         && cluster.desired != DesiredInstanceState::Deleted
         && cluster.created
@@ -51,7 +51,7 @@ pub(super) fn is_wanted(world: &AuroraControllerInputs, cluster: &Cluster) -> bo
 }
 
 fn plan_record(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     is_wanted(world, &stored.record).then(|| PlannedCatalogChange {
@@ -66,7 +66,7 @@ fn plan_record(
 }
 
 fn plan_archiver(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
     backup: &StoredRecord<ClusterContinuousBackup>,
 ) -> Option<PlannedCatalogChange> {
@@ -108,7 +108,7 @@ fn plan_archiver(
 
 /// The automated snapshots of a cluster.
 fn automated<'a>(
-    world: &'a AuroraControllerInputs,
+    world: &'a AuroraPlanningSnapshot,
     resource_id: &'a str,
 ) -> impl Iterator<Item = &'a StoredRecord<ClusterSnapshot>> {
     world
@@ -117,13 +117,13 @@ fn automated<'a>(
         .filter(|snapshot| snapshot.record.automated)
 }
 
-pub(super) fn bases(world: &AuroraControllerInputs, resource_id: &str) -> Vec<BaseBackup<Lsn>> {
+pub(super) fn bases(world: &AuroraPlanningSnapshot, resource_id: &str) -> Vec<BaseBackup<Lsn>> {
     let snapshots = world.snapshots.indexed(resource_id);
     bases_of(snapshots.map(|s| (s.id.as_str(), &s.record)), resource_id)
 }
 
 fn plan_base(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
     backup: &StoredRecord<ClusterContinuousBackup>,
 ) -> Option<PlannedCatalogChange> {
@@ -141,7 +141,7 @@ fn plan_base(
     bases.retain(|base| is_trusted(&backup.record, base));
     let window = &cluster.settings.backup_window;
     let is_due = match decide_reading(cluster) {
-        ConsistentReadStrategy::BesideWriter => is_base_due(
+        VolumeCopyReadStrategy::BesideWriter => is_base_due(
             &backup.record.chains,
             &bases,
             began.max(),
@@ -149,12 +149,12 @@ fn plan_base(
             world.now,
         ),
         // Without a writer the data does not change, so one snapshot is enough.
-        ConsistentReadStrategy::AtOwnEpoch => {
+        VolumeCopyReadStrategy::AtOwnEpoch => {
             world.now.millis_since(cluster.created_at) >= INSTANCE_WAIT_MS
                 && began
                     .all(|(at, is_failed)| is_failed && world.now.millis_since(at) >= BASE_PAUSE_MS)
         }
-        ConsistentReadStrategy::NotYet => false,
+        VolumeCopyReadStrategy::NotYet => false,
     };
     if !is_due {
         return None;
@@ -198,7 +198,7 @@ pub(super) fn base(cluster: &Cluster, id: &str, now: UnixMillis) -> ClusterSnaps
 
 /// An unused name for an automated snapshot, in AWS's form, as in `rds:books-2026-11-24-03-15`. It gets more digits if an earlier
 /// cluster's snapshot has that name.
-fn free_name(world: &AuroraControllerInputs, cluster: &str) -> Option<String> {
+fn free_name(world: &AuroraPlanningSnapshot, cluster: &str) -> Option<String> {
     let minute: String = world.now.to_iso8601().chars().take(16).collect();
     let name = format!("rds:{cluster}-{}", minute.replace(['T', ':'], "-"));
     let is_free = |name: &String| !world.snapshots.iter().any(|other| other.id == *name);
@@ -209,7 +209,7 @@ fn free_name(world: &AuroraControllerInputs, cluster: &str) -> Option<String> {
 }
 
 /// Whether a restore reads a cluster's automated backups: none of them is deleted meanwhile.
-fn is_restored_from(world: &AuroraControllerInputs, resource_id: &str) -> bool {
+fn is_restored_from(world: &AuroraPlanningSnapshot, resource_id: &str) -> bool {
     let is_own = |id: &str| automated(world, resource_id).any(|snapshot| snapshot.id == id);
     world.clusters.iter().any(|other| {
         let is_over = other.record.status == ClusterStatus::IncompatibleRestore
@@ -223,7 +223,7 @@ fn is_restored_from(world: &AuroraControllerInputs, resource_id: &str) -> bool {
 }
 
 fn plan_expiry(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     cluster: &Cluster,
     backup: &StoredRecord<ClusterContinuousBackup>,
 ) -> Option<PlannedCatalogChange> {
@@ -287,7 +287,7 @@ fn deleting(snapshot: &ClusterSnapshot) -> ClusterSnapshot {
 
 /// Cancels a base snapshot in progress, so that the cluster's deletion does not wait for it.
 fn plan_end_of_base(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     resource_id: &str,
 ) -> Option<PlannedCatalogChange> {
     let mut taken = automated(world, resource_id);
@@ -300,7 +300,7 @@ fn plan_end_of_base(
 
 /// Plans the next step for the automated backups of a deleted cluster: they are deleted too.
 pub(crate) fn plan_backup_removal(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     backup: &StoredRecord<ClusterContinuousBackup>,
 ) -> Option<PlannedCatalogChange> {
     let id = &backup.id;

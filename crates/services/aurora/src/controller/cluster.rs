@@ -2,13 +2,15 @@
 
 use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use quorate_rds::clusters::model::{Cluster, VolumeRecord};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::events::{cluster_event, instance_event};
 use quorate_rds::model::{DesiredInstanceState, EventCategory};
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::volume::plan_creation;
-use crate::controller::{auto_pause, member, modify, restore, snapshot, status, upgrade, writer};
+use crate::controller::{
+    auto_pause, major_upgrade, member_placement, modify, restore, snapshot, status, writer,
+};
 
 /// An event to emit for a change of the cluster or of one of its members.
 pub(super) struct PendingClusterEvent<'a> {
@@ -41,7 +43,7 @@ impl<'a> PendingClusterEvent<'a> {
 
 /// Plans the most urgent change that is due to an Aurora cluster, if any.
 pub(crate) fn plan_cluster(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     if stored.record.desired == DesiredInstanceState::Deleted && stored.record.members.is_empty() {
@@ -53,10 +55,10 @@ pub(crate) fn plan_cluster(
         .or_else(|| status::plan_unwritable(world, stored))
         .or_else(|| auto_pause::plan_pauses(world, stored))
         .or_else(|| writer::plan_writer(world, stored))
-        .or_else(|| member::plan_unresponsive_members(world, stored))
-        .or_else(|| member::plan_departure(world, stored))
-        .or_else(|| member::plan_placement(world, stored))
-        .or_else(|| upgrade::plan_upgrade(world, stored))
+        .or_else(|| member_placement::plan_unresponsive_members(world, stored))
+        .or_else(|| member_placement::plan_departure(world, stored))
+        .or_else(|| member_placement::plan_placement(world, stored))
+        .or_else(|| major_upgrade::plan_upgrade(world, stored))
         .or_else(|| modify::plan_modification(world, stored))
         .or_else(|| snapshot::plan_backed_up(world, stored))
         .or_else(|| status::plan_status(world, stored))
@@ -66,7 +68,7 @@ pub(crate) fn plan_cluster(
 
 /// Plans writing the cluster's record, the records derived from it, and events.
 pub(super) fn change(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
     record: &Cluster,
     events: &[PendingClusterEvent<'_>],
@@ -76,7 +78,7 @@ pub(super) fn change(
         txn: add_event(
             world,
             &stored.id,
-            transitions::change(stored, record),
+            record_changes::change(stored, record),
             events,
         ),
         what: format!("cluster {}: {what}", stored.id),
@@ -85,7 +87,7 @@ pub(super) fn change(
 
 /// Adds events to a transaction. `cluster` is the identifier that the events use.
 pub(super) fn add_event(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     cluster: &str,
     txn: Txn,
     events: &[PendingClusterEvent<'_>],
@@ -105,10 +107,10 @@ pub(super) fn add_event(
 /// Removes a deleted cluster with its endpoints and its volume once it has no members. Nodes drop the segments of volumes that
 /// are not in the catalog.
 fn plan_removal(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> PlannedCatalogChange {
-    let txn = transitions::removal(stored).discard::<VolumeRecord>(&stored.record.resource_id);
+    let txn = record_changes::removal(stored).discard::<VolumeRecord>(&stored.record.resource_id);
     let event = PendingClusterEvent::cluster("DB cluster deleted", EventCategory::Deletion);
     PlannedCatalogChange {
         txn: add_event(world, &stored.id, txn, &[event]),

@@ -17,7 +17,7 @@ use crate::decide::segment_placement::SegmentPlacementCandidate;
 use crate::volume_format::common_format;
 
 /// A snapshot of the catalog and of the nodes' liveness, from which the Aurora controller plans.
-pub(crate) struct AuroraControllerInputs {
+pub(crate) struct AuroraPlanningSnapshot {
     /// The records other than volumes, snapshots and backups: clusters share nodes, ports and names with DB instances.
     databases: Databases,
     pub(crate) aurora: AuroraControllerConfig,
@@ -32,7 +32,7 @@ pub(crate) struct AuroraControllerInputs {
     pub(super) segment_nodes: OnceLock<Vec<SegmentPlacementCandidate>>,
 }
 
-impl Deref for AuroraControllerInputs {
+impl Deref for AuroraPlanningSnapshot {
     type Target = Databases;
 
     fn deref(&self) -> &Databases {
@@ -40,14 +40,14 @@ impl Deref for AuroraControllerInputs {
     }
 }
 
-impl AuroraControllerInputs {
+impl AuroraPlanningSnapshot {
     pub(crate) fn poll(
         view: &View,
         roster: NodeRoster,
         config: &ControllerConfig,
         aurora: &AuroraControllerConfig,
-    ) -> Result<AuroraControllerInputs, CatalogError> {
-        Ok(AuroraControllerInputs {
+    ) -> Result<AuroraPlanningSnapshot, CatalogError> {
+        Ok(AuroraPlanningSnapshot {
             databases: Databases::poll(view, roster, config)?,
             aurora: aurora.clone(),
             volume_format: common_format(view)?,

@@ -7,7 +7,8 @@ mod backup;
 mod cluster;
 mod config;
 mod inputs;
-mod member;
+mod major_upgrade;
+mod member_placement;
 mod modify;
 mod reconcile;
 mod rename;
@@ -16,12 +17,11 @@ mod snapshot;
 mod snapshot_cleanup;
 mod status;
 mod trial_restore;
-mod upgrade;
 mod volume;
 mod writer;
 
 pub use config::AuroraControllerConfig;
-pub(crate) use inputs::AuroraControllerInputs;
+pub(crate) use inputs::AuroraPlanningSnapshot;
 pub use reconcile::AuroraController;
 pub use snapshot_cleanup::run_snapshot_upkeep;
 

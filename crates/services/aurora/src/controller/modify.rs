@@ -3,19 +3,19 @@
 use quorate_base::is_within_window;
 use quorate_control::{EndpointAddress, PlannedCatalogChange, StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterStatus, MemberDesiredState, QueuedMemberOperation,
+    Cluster, ClusterMemberRunIntent, ClusterStatus, QueuedMemberOperation,
 };
-use quorate_rds::clusters::transitions::{move_endpoint, writer_endpoint_id};
+use quorate_rds::clusters::record_changes::{move_endpoint, writer_endpoint_id};
 use quorate_rds::model::{DesiredInstanceState, EventCategory, InstanceStatus};
 use quorate_rds::offerings::is_minor_upgrade;
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::rename::{rename_cluster, rename_member};
 
 /// Plans the next step of applying a cluster's pending modifications.
 pub(super) fn plan_modification(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -36,7 +36,7 @@ pub(super) fn plan_modification(
 }
 
 fn take_password(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
@@ -50,7 +50,7 @@ fn take_password(
 }
 
 fn take_token_logins(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
@@ -67,7 +67,7 @@ fn take_token_logins(
 
 /// Records a later minor version in the cluster's settings, and restarts every member so that it runs that version.
 fn take_minor_version(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     use ClusterStatus::{Available, Modifying, Renaming, Upgrading};
@@ -88,7 +88,7 @@ fn take_minor_version(
     record.settings.version_asked = None;
     record.status = Upgrading;
     let members = record.members.values_mut();
-    for member in members.filter(|m| m.desired == MemberDesiredState::Running) {
+    for member in members.filter(|m| m.desired == ClusterMemberRunIntent::Running) {
         member.order = Some(QueuedMemberOperation::Reboot);
         if member.status == InstanceStatus::Available {
             member.status = InstanceStatus::Upgrading;
@@ -102,7 +102,7 @@ fn take_minor_version(
 }
 
 fn take_port(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let mut record = stored.record.clone();
@@ -150,12 +150,12 @@ fn settle_pending(record: &mut Cluster) {
 }
 
 fn take_member_changes(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let due = cluster.members.iter().find(|(_, member)| {
-        member.desired == MemberDesiredState::Running
+        member.desired == ClusterMemberRunIntent::Running
             && !member.pending.is_empty()
             && is_settled(member.status)
             && (member.pending.apply_now || is_within_window(&member.maintenance_window, world.now))

@@ -13,7 +13,7 @@ use quorate_rds::controller::ControllerConfig;
 use crate::controller::backup::{plan_backup, plan_backup_removal};
 use crate::controller::cluster::plan_cluster;
 use crate::controller::config::AuroraControllerConfig;
-use crate::controller::inputs::AuroraControllerInputs;
+use crate::controller::inputs::AuroraPlanningSnapshot;
 use crate::controller::snapshot::plan_snapshot;
 use crate::controller::volume::plan_volume;
 
@@ -63,7 +63,7 @@ impl Controller for AuroraController {
         } else if self.idle && is_unchanged {
             return Ok(Vec::new());
         }
-        let world = &AuroraControllerInputs::poll(view, roster, &self.config, &self.aurora)?;
+        let world = &AuroraPlanningSnapshot::poll(view, roster, &self.config, &self.aurora)?;
         // Changes of clusters come first: a failover must not wait for another cluster's backup.
         let mut plans = Vec::new();
         let mut later = Vec::new();
@@ -110,7 +110,7 @@ impl Controller for AuroraController {
         roster: NodeRoster,
         changed: &ChangedKeys,
     ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
-        let world = &AuroraControllerInputs::poll(view, roster, &self.config, &self.aurora)?;
+        let world = &AuroraPlanningSnapshot::poll(view, roster, &self.config, &self.aurora)?;
         Ok(world
             .clusters
             .among(changed)

@@ -3,14 +3,14 @@
 
 use quorate_control::{PlannedCatalogChange, StoredRecord};
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberIdentifierIndex};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{EventCategory, Instance, InstanceStatus};
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, add_event, change};
 
 pub(super) fn rename_cluster(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
     new_id: &str,
 ) -> PlannedCatalogChange {
@@ -33,7 +33,7 @@ pub(super) fn rename_cluster(
         &message,
         EventCategory::Notification,
     )];
-    let txn = transitions::renaming(stored, new_id, &record);
+    let txn = record_changes::renaming(stored, new_id, &record);
     PlannedCatalogChange {
         txn: add_event(world, new_id, txn, &events),
         what: format!("cluster {}: renamed to {new_id}", stored.id),
@@ -41,7 +41,7 @@ pub(super) fn rename_cluster(
 }
 
 pub(super) fn rename_member(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
     id: &str,
     new_id: &str,
@@ -73,7 +73,7 @@ pub(super) fn rename_member(
         &message,
         EventCategory::Notification,
     )];
-    let txn = transitions::change(stored, &record)
+    let txn = record_changes::change(stored, &record)
         .discard::<MemberIdentifierIndex>(id)
         .insert(new_id, &name)
         .require_absent::<Instance>(new_id);

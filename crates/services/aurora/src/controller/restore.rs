@@ -2,14 +2,15 @@
 
 use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use quorate_rds::clusters::model::{Cluster, ClusterRestore, ClusterStatus, VolumeCopyAttempt};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{DesiredInstanceState, EventCategory};
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::snapshot::{open_reading, readers_of};
-use crate::decide::volume_copy::{
-    ConsistentReadStrategy, VolumeCopyDecision, VolumeCopyInputs, decide_reading, decide_transfer,
+use crate::decide::volume_copy_assignment::{
+    SnapshotOrRestoreDecision, SnapshotOrRestoreInputs, VolumeCopyReadStrategy, decide_reading,
+    decide_transfer,
 };
 
 const NO_VOLUME: &str = "its volume could not be placed";
@@ -18,7 +19,7 @@ const NO_READING: &str = "the source DB cluster has no running writer";
 
 /// The next step of a restore that is not over.
 pub(super) fn plan_restore(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -33,16 +34,16 @@ pub(super) fn plan_restore(
     }
     let source = restore.source_cluster().map(|id| world.cluster_of(id));
     let way = match source {
-        None => Ok(ConsistentReadStrategy::BesideWriter),
+        None => Ok(VolumeCopyReadStrategy::BesideWriter),
         Some(None) => Err(NO_SOURCE),
         Some(Some(source)) => match decide_reading(&source.record) {
-            ConsistentReadStrategy::NotYet => Err(NO_READING),
+            VolumeCopyReadStrategy::NotYet => Err(NO_READING),
             way => Ok(way),
         },
     };
     let placed = world.volumes.get(&cluster.resource_id).is_some();
     let waits_for = way.err().or((!placed).then_some(NO_VOLUME));
-    let decision = decide_transfer(&VolumeCopyInputs {
+    let decision = decide_transfer(&SnapshotOrRestoreInputs {
         attempt: restore.attempt.as_ref(),
         asked_at: restore.asked_at,
         nodes: &readers_of(world, stored),
@@ -51,13 +52,13 @@ pub(super) fn plan_restore(
         now: world.now,
     });
     match decision {
-        VolumeCopyDecision::Wait => None,
-        VolumeCopyDecision::Over(why) => {
+        SnapshotOrRestoreDecision::Wait => None,
+        SnapshotOrRestoreDecision::Over(why) => {
             let attempt = restore.attempt.as_ref()?.failed(why.clone(), world.now);
             let record = with_attempt(cluster, restore, attempt);
             Some(change(world, stored, &record, &[], &why))
         }
-        VolumeCopyDecision::Fail(why) => {
+        SnapshotOrRestoreDecision::Fail(why) => {
             let mut record = cluster.clone();
             record.status = ClusterStatus::IncompatibleRestore;
             record.status_detail = Some(why.clone());
@@ -68,7 +69,7 @@ pub(super) fn plan_restore(
             )];
             Some(change(world, stored, &record, &events, &message))
         }
-        VolumeCopyDecision::Begin { node, number } => {
+        SnapshotOrRestoreDecision::Begin { node, number } => {
             let what = format!("cluster {}: restore, attempt {number} on {node}", stored.id);
             let attempt = VolumeCopyAttempt {
                 number,
@@ -89,11 +90,11 @@ pub(super) fn plan_restore(
 /// Builds the transaction that begins an attempt to restore a cluster. It allocates an epoch for the target volume, and one for the
 /// source volume if that has no writer.
 fn begin(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
     restore: &ClusterRestore,
     mut attempt: VolumeCopyAttempt,
-    way: ConsistentReadStrategy,
+    way: VolumeCopyReadStrategy,
 ) -> Option<Txn> {
     let mut txn = Txn::new();
     if let Some(source) = restore.source_cluster() {
@@ -101,7 +102,7 @@ fn begin(
     }
     let mut record = with_attempt(&stored.record, restore, attempt);
     record.epoch = stored.record.epoch.next();
-    Some(transitions::change_in(txn, stored, &record))
+    Some(record_changes::change_in(txn, stored, &record))
 }
 
 fn with_attempt(
@@ -119,7 +120,7 @@ fn with_attempt(
 }
 
 /// Whether a snapshot or restore still reads this cluster's volume, which must be kept meanwhile.
-pub(super) fn is_read(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
+pub(super) fn is_read(world: &AuroraPlanningSnapshot, cluster: &Cluster) -> bool {
     let mut restores = world.clusters.iter().filter_map(|other| {
         let restore = other.record.restore.as_ref()?;
         let fails = other.record.status == ClusterStatus::IncompatibleRestore;

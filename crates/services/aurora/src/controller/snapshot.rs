@@ -5,22 +5,23 @@ use std::collections::BTreeSet;
 use quorate_base::{Epoch, NodeId};
 use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus, VolumeCopyAttempt};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::events::{cluster_event, snapshot_event};
 use quorate_rds::model::SnapshotStatus;
 use quorate_rds::model::{DesiredInstanceState, EventCategory};
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::change;
-use crate::decide::volume_copy::{
-    ConsistentReadStrategy, VolumeCopyDecision, VolumeCopyInputs, decide_reading, decide_transfer,
+use crate::decide::volume_copy_assignment::{
+    SnapshotOrRestoreDecision, SnapshotOrRestoreInputs, VolumeCopyReadStrategy, decide_reading,
+    decide_transfer,
 };
 
 const NO_READING: &str = "the cluster had no running writer";
 
 /// Plans the next change to a DB cluster snapshot that is being taken, if one is due.
 pub(crate) fn plan_snapshot(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<ClusterSnapshot>,
 ) -> Option<PlannedCatalogChange> {
     let snapshot = &stored.record;
@@ -37,19 +38,21 @@ pub(crate) fn plan_snapshot(
         ));
     };
     let way = decide_reading(&cluster.record);
-    let decision = decide_transfer(&VolumeCopyInputs {
+    let decision = decide_transfer(&SnapshotOrRestoreInputs {
         attempt: snapshot.attempt.as_ref(),
         asked_at: snapshot.created_at,
         nodes: &readers_of(world, cluster),
         alive: &world.roster.alive(),
-        waits_for: (way == ConsistentReadStrategy::NotYet).then_some(NO_READING),
+        waits_for: (way == VolumeCopyReadStrategy::NotYet).then_some(NO_READING),
         now: world.now,
     });
     let mut next = snapshot.clone();
     match decision {
-        VolumeCopyDecision::Wait => None,
-        VolumeCopyDecision::Fail(why) => Some(plan_failure(world, stored, Some(cluster), &why)),
-        VolumeCopyDecision::Over(why) => {
+        SnapshotOrRestoreDecision::Wait => None,
+        SnapshotOrRestoreDecision::Fail(why) => {
+            Some(plan_failure(world, stored, Some(cluster), &why))
+        }
+        SnapshotOrRestoreDecision::Over(why) => {
             next.attempt = snapshot
                 .attempt
                 .as_ref()
@@ -58,7 +61,7 @@ pub(crate) fn plan_snapshot(
             let what = format!("snapshot {}: {why}", stored.id);
             Some(PlannedCatalogChange { txn, what })
         }
-        VolumeCopyDecision::Begin { node, number } => {
+        SnapshotOrRestoreDecision::Begin { node, number } => {
             let what = format!("snapshot {}: attempt {number} on {node}", stored.id);
             let (txn, reading_epoch) = open_reading(Txn::new(), cluster, way);
             next.attempt = Some(VolumeCopyAttempt {
@@ -82,9 +85,9 @@ pub(crate) fn plan_snapshot(
 pub(super) fn open_reading(
     txn: Txn,
     cluster: &StoredRecord<Cluster>,
-    way: ConsistentReadStrategy,
+    way: VolumeCopyReadStrategy,
 ) -> (Txn, Option<Epoch>) {
-    if way != ConsistentReadStrategy::AtOwnEpoch {
+    if way != VolumeCopyReadStrategy::AtOwnEpoch {
         return (txn.require(cluster), None);
     }
     let own = cluster.record.epoch.next();
@@ -92,12 +95,12 @@ pub(super) fn open_reading(
         epoch: own.next(),
         ..cluster.record.clone()
     };
-    (transitions::change_in(txn, cluster, &record), Some(own))
+    (record_changes::change_in(txn, cluster, &record), Some(own))
 }
 
 /// The nodes that could copy a cluster's volume for a snapshot: those that hold its segments, with the writer's node last.
 pub(super) fn readers_of(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     cluster: &StoredRecord<Cluster>,
 ) -> Vec<NodeId> {
     let volume = world.volumes.get(&cluster.record.resource_id);
@@ -110,7 +113,7 @@ pub(super) fn readers_of(
 
 /// Fails a snapshot. A cluster whose deletion waited for it is kept, because its data would be lost.
 fn plan_failure(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<ClusterSnapshot>,
     cluster: Option<&StoredRecord<Cluster>>,
     why: &str,
@@ -135,7 +138,7 @@ fn plan_failure(
             stored.id
         );
         let (id, event) = cluster_event(now, owner, &cluster.id, &message, failure);
-        txn = transitions::change_in(txn, cluster, &record).put(&id, &event);
+        txn = record_changes::change_in(txn, cluster, &record).put(&id, &event);
     }
     PlannedCatalogChange {
         txn,
@@ -145,7 +148,7 @@ fn plan_failure(
 
 /// Returns a cluster from `backing-up` to `available` once no requested snapshot is in progress.
 pub(super) fn plan_backed_up(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;

@@ -4,7 +4,7 @@ use quorate_control::{PlannedCatalogChange, StoredRecord};
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, STORAGE_DETAIL, few_segments};
 use quorate_rds::model::{EventCategory, InstanceStatus};
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::writer::writer_gave_up;
 use crate::decide::lifecycle::{decide_cluster_status, decide_member_status};
@@ -12,14 +12,14 @@ use crate::decide::quorum::unwritable_group;
 
 /// Plans the completion of a failover, or the cluster's next status transition.
 pub(super) fn plan_status(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     plan_failover_end(world, stored).or_else(|| plan_next_status(world, stored))
 }
 
 fn plan_failover_end(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -48,7 +48,7 @@ fn plan_failover_end(
 }
 
 fn plan_next_status(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -75,14 +75,14 @@ fn plan_next_status(
 }
 
 /// Whether the cluster's volume can be opened for writing: enough of its segments are on nodes that have reported in.
-pub(super) fn is_writable(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
+pub(super) fn is_writable(world: &AuroraPlanningSnapshot, cluster: &Cluster) -> bool {
     let volume = world.volumes.get(&cluster.resource_id);
     volume.is_none_or(|volume| unwritable_group(&volume.record, &world.roster.heard()).is_none())
 }
 
 /// Records whether the volume is unwritable, for agents to read.
 pub(super) fn plan_unwritable(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -110,7 +110,7 @@ pub(super) fn plan_unwritable(
 /// Shows in the cluster's status detail that the volume is unwritable, while nodes are down or the writer's agent reports it.
 /// This overrides the reason of a failover in progress, which waits for the same segments.
 pub(super) fn plan_storage_detail(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -137,7 +137,7 @@ pub(super) fn plan_storage_detail(
 
 /// Plans the status transition of the first member for which one is due.
 pub(super) fn plan_member_status(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;

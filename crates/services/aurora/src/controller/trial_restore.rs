@@ -5,18 +5,18 @@ use quorate_rds::clusters::model::{
     Cluster, ClusterContinuousBackup, ClusterStatus, ClusterTrialRestore,
 };
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::backup::{bases, is_wanted};
 use crate::controller::cluster::{PendingClusterEvent, add_event};
 use crate::controller::snapshot::readers_of;
 use crate::decide::trial_restore::{
     TrialRestoreDecision, TrialRestoreInputs, TrialRestoreOutcome, apply_outcome, decide_trial,
 };
-use crate::decide::volume_copy::{ConsistentReadStrategy, decide_reading};
+use crate::decide::volume_copy_assignment::{VolumeCopyReadStrategy, decide_reading};
 
 /// The next change to a cluster's trial restores, if one is due.
 pub(super) fn plan_trial(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
     backup: &StoredRecord<ClusterContinuousBackup>,
 ) -> Option<PlannedCatalogChange> {
@@ -28,7 +28,7 @@ pub(super) fn plan_trial(
         every_ms: world.config.backup_trial_every_ms,
         is_backed_up: is_wanted(world, cluster),
         is_readable: cluster.status == ClusterStatus::Available
-            && decide_reading(cluster) == ConsistentReadStrategy::BesideWriter,
+            && decide_reading(cluster) == VolumeCopyReadStrategy::BesideWriter,
         nodes: &readers_of(world, stored),
         writer: cluster.writer_member().and_then(|m| m.node.as_ref()),
         alive: &world.roster.alive(),

@@ -12,7 +12,7 @@ use quorate_rds::offerings::{EngineProgram, version_notice};
 use quorate_volume::FORMAT_2;
 use quorate_volume::protocol::{EVEN_GROUPS, GroupIndex, MembershipEpoch, VolumeEpoch};
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, add_event};
 use crate::decide::segment_placement::{SegmentPlacementCandidate, decide_group};
 use crate::decide::segment_repair::{
@@ -21,7 +21,7 @@ use crate::decide::segment_repair::{
 
 /// Plans creating the catalog record of an Aurora cluster's volume, if the cluster has none.
 pub(super) fn plan_creation(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -66,14 +66,14 @@ pub(super) fn plan_creation(
 
 /// Plans the growth of an Aurora volume, or else the repair of its segments, if either is due.
 pub(crate) fn plan_volume(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<VolumeRecord>,
 ) -> Option<PlannedCatalogChange> {
     plan_growth(world, stored).or_else(|| plan_repair(world, stored))
 }
 
 fn plan_growth(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<VolumeRecord>,
 ) -> Option<PlannedCatalogChange> {
     let volume = &stored.record;
@@ -91,7 +91,7 @@ fn plan_growth(
 }
 
 fn plan_repair(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<VolumeRecord>,
 ) -> Option<PlannedCatalogChange> {
     let nodes = nodes(world);
@@ -155,7 +155,7 @@ fn plan_repair(
 
 /// The protection groups whose replacement segment has caught up, according to the writer of the cluster's current epoch.
 fn filled(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<VolumeRecord>,
     reports: &BTreeMap<NodeId, VolumeReport>,
 ) -> BTreeSet<(GroupIndex, MembershipEpoch)> {
@@ -192,7 +192,7 @@ fn change(
     }
 }
 
-fn new_group(world: &AuroraControllerInputs) -> Option<ProtectionGroup> {
+fn new_group(world: &AuroraPlanningSnapshot) -> Option<ProtectionGroup> {
     let places = decide_group(nodes(world))?;
     Some(ProtectionGroup {
         epoch: MembershipEpoch(1),
@@ -202,11 +202,11 @@ fn new_group(world: &AuroraControllerInputs) -> Option<ProtectionGroup> {
     })
 }
 
-fn nodes(world: &AuroraControllerInputs) -> &[SegmentPlacementCandidate] {
+fn nodes(world: &AuroraPlanningSnapshot) -> &[SegmentPlacementCandidate] {
     world.segment_nodes.get_or_init(|| count_segments(world))
 }
 
-fn count_segments(world: &AuroraControllerInputs) -> Vec<SegmentPlacementCandidate> {
+fn count_segments(world: &AuroraPlanningSnapshot) -> Vec<SegmentPlacementCandidate> {
     let mut held: BTreeMap<&NodeId, usize> = BTreeMap::new();
     let groups = world
         .volumes

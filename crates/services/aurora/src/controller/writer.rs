@@ -5,13 +5,13 @@ use quorate_control::{PlannedCatalogChange, StoredRecord};
 use quorate_rds::clusters::model::{
     Cluster, ClusterFailover, ClusterStatus, QueuedClusterOperation,
 };
-use quorate_rds::clusters::transitions::set_state;
+use quorate_rds::clusters::record_changes::set_state;
 use quorate_rds::model::{CopyLifecycleState, EventCategory};
-use quorate_rds::proxies::{PlannedInterruption, ProxyDrainStatus};
+use quorate_rds::proxies::{PlannedFailoverOrReboot, ProxyDrainStatus};
 
-use crate::controller::AuroraControllerInputs;
+use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, change};
-use crate::controller::member::{place, replacement_node};
+use crate::controller::member_placement::{place, replacement_node};
 use crate::controller::status::is_writable;
 use crate::decide::writer::{WriterChoiceInputs, WriterDecision, decide_writer};
 
@@ -20,7 +20,7 @@ const REMOUNT_PAUSE_MS: u64 = 2_000;
 
 /// Plans a change of an Aurora cluster's writer, if one is due.
 pub(super) fn plan_writer(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
@@ -93,10 +93,10 @@ pub(super) fn plan_writer(
 
 /// The planned interruption for which DB proxies must drain, if the decision replaces a healthy writer.
 fn interruption(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     cluster: &Cluster,
     decision: &WriterDecision,
-) -> Option<PlannedInterruption> {
+) -> Option<PlannedFailoverOrReboot> {
     let successor = match decision {
         WriterDecision::Promote { to, .. } => cluster.members.get(to),
         WriterDecision::PlaceAnew { .. } => None,
@@ -106,20 +106,20 @@ fn interruption(
         && world.roster.is_alive(writer(cluster)?.1)
         && !writer_gave_up(world, cluster);
     is_well.then(|| {
-        PlannedInterruption::of_members(
+        PlannedFailoverOrReboot::of_members(
             cluster,
             cluster.writer_member().into_iter().chain(successor),
         )
     })
 }
 
-fn is_under_way(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
+fn is_under_way(world: &AuroraPlanningSnapshot, cluster: &Cluster) -> bool {
     let failover = cluster.failover.as_ref();
     failover.is_some_and(|f| world.now.millis_since(f.started_at) < REMOUNT_PAUSE_MS)
 }
 
 /// Whether the agent of the cluster's writer reports that it will not open the volume again at the cluster's current epoch.
-pub(super) fn writer_gave_up(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
+pub(super) fn writer_gave_up(world: &AuroraPlanningSnapshot, cluster: &Cluster) -> bool {
     let report = cluster
         .writer_member()
         .and_then(|member| world.member_report(member.node.as_ref()?, &member.resource_id));
@@ -142,7 +142,7 @@ fn started(from: &NodeId, to: &NodeId) -> &'static str {
 /// The cluster's record with `writer` as its writer, at the next epoch. No engine serves at that epoch yet; unaffected readers keep
 /// running.
 fn next_epoch(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     cluster: &Cluster,
     writer: &str,
     reason: &str,
@@ -173,7 +173,7 @@ fn next_epoch(
 }
 
 fn plan_with_event(
-    world: &AuroraControllerInputs,
+    world: &AuroraPlanningSnapshot,
     stored: &StoredRecord<Cluster>,
     record: &Cluster,
     message: &str,

@@ -8,7 +8,7 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_rds::clusters::model::{
     AutoPauseState, Cluster, ClusterMember, ClusterStatus, ServerlessScaling,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, InstanceStatus};
 
 /// The minimum time that a resumed member stays awake. Its last idleness report may predate the connection that resumed it.
@@ -42,7 +42,7 @@ pub fn decide_pauses(facts: &AutoPauseInputs<'_>) -> Option<Cluster> {
         is_needed(facts, name)
             || (cluster.goes_with_writer(name) && cluster.members.keys().any(is_awake))
     };
-    transitions::resumed(cluster, resumes)
+    record_changes::resumed(cluster, resumes)
         .or_else(|| end_resuming(facts))
         .or_else(|| begin_pauses(facts))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_rds::clusters::model::{
-    CloneSourceGroup, ProtectionGroup, SegmentPlacement, VolumeCloneSource, VolumeRecord,
+    ProtectionGroup, SegmentPlacement, SourceProtectionGroup, VolumeCloneSource, VolumeRecord,
 };
 use quorate_volume::protocol::{AnnouncedDurablePoint, GroupIndex, MembershipEpoch};
 
@@ -51,7 +51,7 @@ pub fn fork(volume: &VolumeRecord, of: CloneForkPoint<'_>) -> Option<VolumeRecor
         }
         group.sets.push(places);
         let tail = complete.tail;
-        origins.push(CloneSourceGroup { tail, copies });
+        origins.push(SourceProtectionGroup { tail, copies });
         match after.groups.get_mut(index) {
             Some(before) => *before = group,
             None => after.groups.push(group),

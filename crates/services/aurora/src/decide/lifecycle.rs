@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
-use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterStatus, MemberDesiredState};
+use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterMemberRunIntent, ClusterStatus};
 use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, EventCategory, InstanceStatus};
 
 /// A status transition and its event.
@@ -149,7 +149,7 @@ pub fn decide_member_status(
     id: &str,
     member: &ClusterMember,
 ) -> Option<StatusTransition<InstanceStatus>> {
-    if member.desired == MemberDesiredState::Deleted {
+    if member.desired == ClusterMemberRunIntent::Deleted {
         return None;
     }
     let runs = cluster.runs(member) && (!cluster.is_writer(id) || cluster.is_serving());

@@ -175,7 +175,7 @@ pub enum TrialRestoreOutcome {
 
 /// The backup's record after a trial restore, and the event that reports the result.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TrialRestoreUpdate {
+pub struct TrialRestoreResultAndEvent {
     /// The backup's record, updated with the trial restore's result.
     pub backup: ClusterContinuousBackup,
     /// The message of the event that reports the trial restore's result.
@@ -191,7 +191,7 @@ pub fn apply_outcome(
     trial: &ClusterTrialRestore,
     outcome: &TrialRestoreOutcome,
     now: UnixMillis,
-) -> Option<TrialRestoreUpdate> {
+) -> Option<TrialRestoreResultAndEvent> {
     let mut backup = backup.clone();
     let trials = &mut backup.trials;
     trials.running.take_if(|running| running == trial)?;
@@ -230,7 +230,7 @@ pub fn apply_outcome(
             EventCategory::Notification,
         ),
     };
-    Some(TrialRestoreUpdate {
+    Some(TrialRestoreResultAndEvent {
         backup,
         message,
         category,

@@ -8,14 +8,14 @@ use serde_json::{Value, json};
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 
-use super::request::NO_OBJECT;
-use crate::api::request::AutoScalingApiRequest;
+use super::request_context::NO_OBJECT;
+use crate::api::request_context::AutoScalingApiRequest;
+use crate::desired_capacity::minutes;
 use crate::dimension::DimensionKind;
 use crate::model::{
     CapacityBounds, PolicyConfiguration, ScalableTarget, ScalingPolicy, ScheduledAction,
     StepAdjustment, StepScalingConfig, SuspendedScalingKind, TargetTrackingConfig,
 };
-use crate::policy_metrics::minutes;
 use crate::resource_capacity::describe;
 
 const TARGETS_MAX: usize = 2_000;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position, date};
 use serde_json::{Value, json};
 
-use crate::api::request::AutoScalingApiRequest;
+use crate::api::request_context::AutoScalingApiRequest;
 use crate::model::{
     PolicyConfiguration, ScalableTarget, ScalingActivity, ScalingPolicy, ScheduledAction,
     SuspendedScalingKind,

@@ -6,7 +6,7 @@ mod describe;
 mod model;
 mod permissions;
 mod replica_auto_scaling;
-mod request;
+mod request_context;
 mod service;
 
 pub use replica_auto_scaling::DynamoDbWithReplicaScaling;

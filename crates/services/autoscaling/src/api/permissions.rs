@@ -7,8 +7,8 @@ use quorate_wire::framework::ApiCallError;
 use quorate_wire::model::OperationEnum;
 
 use crate::api::model::Op;
-use crate::api::request::AutoScalingApiRequest;
-use crate::dimension::{DimensionKind, ResourceDimension};
+use crate::api::request_context::AutoScalingApiRequest;
+use crate::dimension::{DimensionKind, ScalableResourceCapacity};
 use crate::model::ScalableTarget;
 
 impl AutoScalingApiRequest<'_> {
@@ -57,7 +57,7 @@ impl AutoScalingApiRequest<'_> {
         let need = need
             .key(
                 condition_keys::autoscaling::ServiceNamespace,
-                of.as_ref().map(ResourceDimension::namespace),
+                of.as_ref().map(ScalableResourceCapacity::namespace),
             )
             .key(
                 condition_keys::autoscaling::ScalableDimension,
@@ -80,7 +80,7 @@ impl AutoScalingApiRequest<'_> {
         )
     }
 
-    fn by_hand(&self, of: &ResourceDimension) -> RequiredPermission {
+    fn by_hand(&self, of: &ScalableResourceCapacity) -> RequiredPermission {
         let small = of.name().to_ascii_lowercase();
         let (action, resource) = match of.kind {
             DimensionKind::Reads | DimensionKind::Writes => {

@@ -14,14 +14,14 @@ use serde_json::{Value, json};
 
 use quorate_control::{Txn, retry};
 use quorate_wire::call_permissions::{AuditedOperation, PermissionsFuture, RequiredContextLevel};
-use quorate_wire::client::{at, text, texts};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
+use quorate_wire::in_process_client::{at, text, texts};
 use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 
 use crate::api::model::Op;
-use crate::api::request::AutoScalingApiRequest;
+use crate::api::request_context::AutoScalingApiRequest;
 use crate::api::service::AutoScalingService;
-use crate::dimension::ResourceDimension;
+use crate::dimension::ScalableResourceCapacity;
 use crate::model::{PolicyConfiguration, ScalableTarget};
 use crate::region::AutoScalingRegionContext;
 
@@ -116,7 +116,7 @@ async fn settings(
 ) -> Result<Value, ApiCallError> {
     let Some(stored) = region
         .catalog
-        .read::<ScalableTarget>(&ResourceDimension::of_table(table, index, side)?.id())
+        .read::<ScalableTarget>(&ScalableResourceCapacity::of_table(table, index, side)?.id())
         .await?
     else {
         return Ok(json!({ "AutoScalingDisabled": true, "ScalingPolicies": [] }));
@@ -178,7 +178,7 @@ async fn update_replica(
         update(
             call,
             region,
-            &ResourceDimension::of_table(table, index.as_deref(), side)?,
+            &ScalableResourceCapacity::of_table(table, index.as_deref(), side)?,
             wanted,
         )
         .await?;
@@ -189,7 +189,7 @@ async fn update_replica(
 async fn update(
     call: &AuthenticatedApiCall,
     region: &AutoScalingRegionContext,
-    of: &ResourceDimension,
+    of: &ScalableResourceCapacity,
     wanted: &Value,
 ) -> Result<(), ApiCallError> {
     if wanted["AutoScalingDisabled"] == true {
@@ -276,7 +276,7 @@ impl AwsService for DynamoDbWithReplicaScaling {
         self.dynamodb.call_within(call, scope)
     }
 
-    fn refuse(&self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+    fn refuse(&self, request_id: &str, error: &ApiRequestRejection) -> Response<Bytes> {
         self.dynamodb.refuse(request_id, error)
     }
 }

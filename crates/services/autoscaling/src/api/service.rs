@@ -11,10 +11,10 @@ use quorate_wire::framework::{
 use serde_json::{Value, json};
 
 use quorate_control::retry;
-use quorate_wire::service::CallHandlingSide;
+use quorate_wire::service::LocalOrUpstreamHandling;
 
 use crate::api::model::{Input, Op};
-use crate::api::request::AutoScalingApiRequest;
+use crate::api::request_context::AutoScalingApiRequest;
 use crate::dimension::NAMESPACES;
 use crate::model::ID_PREFIX;
 use crate::region::AutoScalingRegionContext;
@@ -81,7 +81,7 @@ impl FrameworkServiceSpec for AutoScalingService {
     type Op = Op;
     type Input = Input;
 
-    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> LocalOrUpstreamHandling {
         let is_ours = self
             .read(parsed)
             .is_ok_and(|AutoScalingApiRequest { input, .. }| {
@@ -95,9 +95,9 @@ impl FrameworkServiceSpec for AutoScalingService {
                         .is_some_and(|arn| arn.contains(&format!("/{ID_PREFIX}")))
             });
         if is_ours {
-            CallHandlingSide::Here
+            LocalOrUpstreamHandling::Here
         } else {
-            CallHandlingSide::There
+            LocalOrUpstreamHandling::There
         }
     }
 

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::dimension::ResourceDimension;
+use crate::dimension::ScalableResourceCapacity;
 use crate::model::{CapacityBounds, ScalingPolicy, ScheduledAction};
 
 const FOUR: ObservedCapacityState = ObservedCapacityState {
@@ -21,7 +21,8 @@ fn half() -> TargetTrackingConfig {
 }
 
 fn readers() -> ScalableTarget {
-    let of = ResourceDimension::new("rds", "cluster:c", "rds:cluster:ReadReplicaCount").unwrap();
+    let of =
+        ScalableResourceCapacity::new("rds", "cluster:c", "rds:cluster:ReadReplicaCount").unwrap();
     let policy = |name: &str| {
         (
             name.to_owned(),

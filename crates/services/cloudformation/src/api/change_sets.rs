@@ -5,7 +5,7 @@ use quorate_control::{StoredRecord, Txn};
 use quorate_sdk::new_uuid;
 use quorate_templates::json_values::merge;
 use quorate_templates::{ChangeAction, RemovalPolicy, ReplacementRequirement, ResourceChange};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::framework::{ApiCallError, OperationResult, require};
 use serde_json::{Value, json};
 
@@ -43,7 +43,7 @@ impl CloudFormationRequest<'_> {
             "ChangeSet [{:.256}] does not exist",
             self.input.change_set_name.required_text()?
         );
-        Err(ApiListenerError {
+        Err(ApiRequestRejection {
             status: http::StatusCode::NOT_FOUND,
             code: "ChangeSetNotFound",
             message,

@@ -8,11 +8,11 @@ use quorate_templates::{ValidatedTemplate, is_hidden, parse};
 use quorate_wire::framework::{ApiCallError, OperationResult, TokenPageRequest, require};
 use serde_json::{Value, json};
 
-use super::imports::identifier_summaries;
 use super::model::Op;
 use super::request::{CloudFormationRequest, has_iam_resources};
-use crate::error::StackError;
+use super::resource_import::identifier_summaries;
 use crate::model::{OnFailure, Stack, StackDefinition, StackEvent};
+use crate::stack_error::StackError;
 
 const PAGE: u64 = 100;
 

@@ -3,11 +3,11 @@
 mod change_sets;
 mod describe;
 mod drift;
-mod imports;
 #[allow(unreachable_pub, reason = "it is generated")]
 mod model;
 mod policy;
 mod request;
+mod resource_import;
 mod service;
 mod stacks;
 

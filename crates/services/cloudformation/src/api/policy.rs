@@ -7,8 +7,8 @@ use serde_json::json;
 
 use super::request::CloudFormationRequest;
 use crate::definition::fetch;
-use crate::error::StackError;
 use crate::model::Stack;
+use crate::stack_error::StackError;
 
 impl CloudFormationRequest<'_> {
     async fn read_policy(

@@ -7,7 +7,7 @@ use quorate_sdk::RegionApiClient;
 use quorate_templates::json_values::{fields, is_true, text};
 use quorate_templates::{ResourceChange, changes};
 use quorate_wire::call_permissions::{
-    ExplicitAllowRequirement, RequiredPermission, condition_keys, pass_role,
+    CallerAllowRequirement, RequiredPermission, condition_keys, pass_role,
 };
 use quorate_wire::framework::{ApiCallError, require};
 use quorate_wire::model::OperationEnum;
@@ -16,10 +16,10 @@ use serde_json::Value;
 
 use super::model::{Input, Op};
 use crate::definition::{fetch, prepare};
-use crate::error::StackError;
 use crate::model::{ChangeSet, Stack, StackDefinition, StackResource, StackStatus};
 use crate::read_resources::read_inherent;
-use crate::region::CloudFormationRegion;
+use crate::region_stacks::CloudFormationRegion;
+use crate::stack_error::StackError;
 
 pub(super) struct CloudFormationRequest<'a> {
     pub(super) region: &'a CloudFormationRegion,
@@ -129,7 +129,7 @@ impl CloudFormationRequest<'_> {
         ] {
             if applies {
                 let need = needs[0].for_action(format!("cloudformation:{dependent}"));
-                needs.push(need.demanding(ExplicitAllowRequirement::AllowIfStrict));
+                needs.push(need.demanding(CallerAllowRequirement::AllowIfStrict));
             }
         }
         needs.extend(

@@ -11,14 +11,14 @@ use quorate_templates::json_values::{fields, text};
 use quorate_wire::call_permissions::{
     AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
 };
-use quorate_wire::error::{ApiListenerError, bad};
+use quorate_wire::error::{ApiRequestRejection, bad};
 use quorate_wire::framework::{
     ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
     ParsedOperationCall, ServiceProtocol,
 };
 use quorate_wire::model::OperationEnum;
 use quorate_wire::service::{
-    ApiResponseFuture, AuthenticatedApiCall, AwsService, CallHandlingSide,
+    ApiResponseFuture, AuthenticatedApiCall, AwsService, LocalOrUpstreamHandling,
 };
 use quorate_wire::sigv4::CredentialScope;
 use quorate_wire::xml::XmlElement;
@@ -26,13 +26,13 @@ use serde_json::{Value, json};
 
 use super::model::{Input, Op};
 use super::request::CloudFormationRequest;
-use crate::region::CloudFormationRegion;
+use crate::region_stacks::CloudFormationRegion;
 
 const NAME: &str = "cloudformation";
 
-struct StackRegions(Vec<Arc<CloudFormationRegion>>);
+struct ServedRegions(Vec<Arc<CloudFormationRegion>>);
 
-impl StackRegions {
+impl ServedRegions {
     fn region(
         &self,
         call: &AuthenticatedApiCall,
@@ -116,7 +116,7 @@ fn element(name: &str, value: &Value) -> XmlElement {
     }
 }
 
-impl FrameworkServiceSpec for StackRegions {
+impl FrameworkServiceSpec for ServedRegions {
     const SIGNING_NAME: &'static str = NAME;
     const FORMAT: ServiceProtocol =
         ServiceProtocol::Query("http://cloudformation.amazonaws.com/doc/2010-05-15/");
@@ -147,7 +147,7 @@ impl FrameworkServiceSpec for StackRegions {
 }
 
 /// CloudFormation, in all regions that this gateway serves. A stack that the forwarded endpoint already has stays there.
-pub struct CloudFormationService(StackRegions);
+pub struct CloudFormationService(ServedRegions);
 
 impl CloudFormationService {
     /// Creates the service, and starts each region's stack jobs.
@@ -156,7 +156,7 @@ impl CloudFormationService {
         for region in &regions {
             tokio::spawn(run_jobs(region.catalog.clone(), region.clone()));
         }
-        CloudFormationService(StackRegions(regions))
+        CloudFormationService(ServedRegions(regions))
     }
 
     /// The external CloudFormation endpoint's response, if only that endpoint has the call's stack or change set. After any error,
@@ -167,7 +167,7 @@ impl CloudFormationService {
             .region(call)
             .ok()
             .filter(|region| region.client.endpoints.forwards(NAME))?;
-        let (operation, members) = StackRegions::decode(call).ok()?;
+        let (operation, members) = ServedRegions::decode(call).ok()?;
         let parsed = ParsedOperationCall::new(call, Op::parse(&operation)?, members).ok()?;
         if self
             .0
@@ -214,15 +214,15 @@ impl AwsService for CloudFormationService {
 
     /// Decides whether a call is served here or forwarded. The forwarded endpoint does not know our stacks, so it gets no call
     /// that names one.
-    fn side(&self, call: &AuthenticatedApiCall) -> CallHandlingSide {
+    fn side(&self, call: &AuthenticatedApiCall) -> LocalOrUpstreamHandling {
         let Ok(region) = self.0.region(call) else {
-            return CallHandlingSide::There;
+            return LocalOrUpstreamHandling::There;
         };
-        let name = StackRegions::decode(call)
+        let name = ServedRegions::decode(call)
             .ok()
             .and_then(|(_, members)| members.get("StackName").map(text));
         if name.is_some_and(|name| matches!(region.find(&name), Ok(Some(_)))) {
-            CallHandlingSide::Here
+            LocalOrUpstreamHandling::Here
         } else {
             self.0.side(call)
         }
@@ -249,7 +249,7 @@ impl AwsService for CloudFormationService {
         })
     }
 
-    fn refuse(&self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+    fn refuse(&self, request_id: &str, error: &ApiRequestRejection) -> Response<Bytes> {
         self.0.refuse(request_id, error)
     }
 }

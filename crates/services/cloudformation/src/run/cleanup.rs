@@ -4,9 +4,9 @@
 use std::cmp::Reverse;
 
 use super::job::StackJob;
-use super::provider::ResourceProvider;
-use crate::error::{Result, failed};
+use super::provider::ResourceProviderKind;
 use crate::model::{STACK_TYPE, StackResource, StackStatus};
+use crate::stack_error::{Result, failed};
 
 impl StackJob<'_> {
     fn all_resources(&self) -> Result<Vec<StackResource>> {
@@ -133,7 +133,7 @@ impl StackJob<'_> {
         let Some(clearance) = self.clear_for_deletion(resource, kept).await? else {
             return self.retain(resource).await;
         };
-        let provider = ResourceProvider::of(&resource.deployed.kind);
+        let provider = ResourceProviderKind::of(&resource.deployed.kind);
         self.report(resource, StackStatus::DeleteInProgress, None)
             .await?;
         match self.delete(provider, resource, clearance).await {
@@ -151,7 +151,7 @@ impl StackJob<'_> {
     }
 
     async fn retain(&self, resource: &mut StackResource) -> Result<()> {
-        if let ResourceProvider::Nested = ResourceProvider::of(&resource.deployed.kind) {
+        if let ResourceProviderKind::Nested = ResourceProviderKind::of(&resource.deployed.kind) {
             self.release_nested(resource).await?;
         }
         Ok(self

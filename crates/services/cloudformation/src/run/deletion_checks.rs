@@ -2,7 +2,7 @@
 //!
 //! Invariant: only this file makes a [`DeletionApproval`], and no resource is deleted without one.
 
-use quorate_templates::types::ResourceTypeDefinition;
+use quorate_templates::types::ResourceLifecycleDefinition;
 use quorate_templates::{
     DeclaredResource, DeployedResource, RemovalPolicy, ReplacementRequirement, StackPolicy,
     StackPolicyUpdateAction,
@@ -11,9 +11,9 @@ use serde_json::Value;
 
 use super::deploy::EvaluatedProperties;
 use super::job::StackJob;
-use crate::error::{Result, failed};
 use crate::model::{ChangeSet, StackResource, StackStatus};
 use crate::read_resources::read_inherent;
+use crate::stack_error::{Result, failed};
 
 /// The leave to delete a resource.
 #[derive(Clone, Copy)]
@@ -59,7 +59,7 @@ impl StackJob<'_> {
         mut records: Vec<StackResource>,
     ) -> Result<StackResource> {
         let new = self.new_resource(declared, &properties.actual);
-        let own = ResourceTypeDefinition::named(&declared.kind);
+        let own = ResourceLifecycleDefinition::named(&declared.kind);
         for present in &mut records {
             let read = || read_inherent(&self.client, present, &properties.actual);
             present.deployed.inherent = self.retry_while_unavailable(read).await?;
@@ -115,7 +115,7 @@ impl StackJob<'_> {
         };
         let stem = format!("{:.24}-{id:.64}", self.stack().name);
         match (
-            ResourceTypeDefinition::named(&declared.kind),
+            ResourceLifecycleDefinition::named(&declared.kind),
             self.stack().operation.imports.get(id),
         ) {
             (Some(own), Some(identifier)) => {
@@ -135,8 +135,8 @@ impl StackJob<'_> {
         cause: &str,
     ) -> Result<()> {
         let stack = self.stack();
-        let holds_data =
-            ResourceTypeDefinition::named(&present.deployed.kind).is_some_and(|own| own.holds_data);
+        let holds_data = ResourceLifecycleDefinition::named(&present.deployed.kind)
+            .is_some_and(|own| own.holds_data);
         self.check_policy(StackPolicyUpdateAction::Replace, present)?;
         let refusal = if present.identity.name == new.identity.name {
             format!(
@@ -211,8 +211,8 @@ impl StackJob<'_> {
             RemovalPolicy::Snapshot => !resource.physical_id().is_empty(),
             RemovalPolicy::Delete => false,
         };
-        let own =
-            ResourceTypeDefinition::named(&resource.deployed.kind).filter(|own| own.holds_data);
+        let own = ResourceLifecycleDefinition::named(&resource.deployed.kind)
+            .filter(|own| own.holds_data);
         if let Some((own, successor)) = own.zip(successor)
             && resource.is_stable
             && self.describe(own, successor).await?.is_none()
@@ -235,7 +235,7 @@ impl StackJob<'_> {
     async fn require_unused(&self, key: &StackResource, kept: &[StackResource]) -> Result<()> {
         for user in kept.iter().filter(|it| !it.applied.is_null()) {
             if let Some(own) =
-                ResourceTypeDefinition::named(&user.deployed.kind).filter(|own| own.holds_data)
+                ResourceLifecycleDefinition::named(&user.deployed.kind).filter(|own| own.holds_data)
                 && let Some((id, found)) = key
                     .identity
                     .id
@@ -260,7 +260,7 @@ impl StackJob<'_> {
         // An update that failed without a rollback may not have reached the resource with its new policy.
         let latest = self.region.definition(&self.stack().definition)?;
         let latest = &latest.record.document["Resources"][&resource.logical_id]["DeletionPolicy"];
-        Ok(match ResourceTypeDefinition::named(&deployed.kind) {
+        Ok(match ResourceLifecycleDefinition::named(&deployed.kind) {
             _ if latest == "Retain" => RemovalPolicy::Retain,
             _ if latest == "Snapshot" && deployed.on_delete == RemovalPolicy::Delete => {
                 RemovalPolicy::Snapshot

@@ -7,17 +7,17 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use quorate_control::Txn;
 use quorate_templates::json_values::{differing, is_same};
-use quorate_templates::types::ResourceTypeDefinition;
+use quorate_templates::types::ResourceLifecycleDefinition;
 use quorate_templates::{
-    DeclaredResource, DeploymentSchedule, ResourceAttributeValues, StackPolicyUpdateAction,
+    DeclaredResource, ResourceAttributeValues, ResourceDeploymentQueue, StackPolicyUpdateAction,
     ValidatedTemplate,
 };
 use serde_json::{Value, json};
 
 use super::job::StackJob;
-use super::provider::ResourceProvider;
-use crate::error::{Result, failed};
+use super::provider::ResourceProviderKind;
 use crate::model::{NOT_ROLLED_BACK, ResourceRollbackData, StackResource, StackStatus};
+use crate::stack_error::{Result, failed};
 
 /// The resources of a stack that this run has deployed.
 #[derive(Default)]
@@ -110,7 +110,7 @@ impl StackJob<'_> {
         template: &ValidatedTemplate<'_>,
     ) -> Result<BTreeMap<String, ResourceAttributeValues>> {
         let mut records = self.region.records_by_logical_id(self.stack())?;
-        let mut schedule = DeploymentSchedule::new(&template.resources);
+        let mut schedule = ResourceDeploymentQueue::new(&template.resources);
         let mut running = FuturesUnordered::new();
         let mut progress = DeployedResources::default();
         let mut failures = Vec::new();
@@ -132,8 +132,8 @@ impl StackJob<'_> {
             let id = &declared.id;
             match outcome {
                 Ok(resource) => {
-                    let own = ResourceTypeDefinition::named(&declared.kind);
-                    if (own.is_some_and(ResourceTypeDefinition::is_parameter_group)
+                    let own = ResourceLifecycleDefinition::named(&declared.kind);
+                    if (own.is_some_and(ResourceLifecycleDefinition::is_parameter_group)
                         && self.stack().has_just_updated(&resource))
                         || (is_retuned
                             && own.is_some_and(|own| own.parameter_group_property().is_some()))
@@ -165,8 +165,8 @@ impl StackJob<'_> {
             .choose(declared, &properties, assignment.records)
             .await?;
         let is_passed_over = self.stack().operation.passed_over.contains(&declared.id);
-        let provider = ResourceProvider::of(&declared.kind);
-        if matches!(provider, ResourceProvider::Other)
+        let provider = ResourceProviderKind::of(&declared.kind);
+        if matches!(provider, ResourceProviderKind::Other)
             && resource.is_stable
             && resource.undo.is_none()
         {
@@ -207,7 +207,7 @@ impl StackJob<'_> {
     /// Whether a resource with unchanged properties needs no call.
     fn is_settled(
         &self,
-        provider: ResourceProvider,
+        provider: ResourceProviderKind,
         declared: &DeclaredResource,
         resource: &StackResource,
     ) -> Result<bool> {
@@ -224,13 +224,13 @@ impl StackJob<'_> {
 
     /// Leaves a resource that a rollback skips as it is. As at AWS, it counts as rolled back, so that it blocks no later update.
     async fn pass_over(&self, properties: Value, resource: &mut StackResource) -> Result<()> {
-        let provider = ResourceProvider::of(&resource.deployed.kind);
-        if resource.applied.is_null() || matches!(provider, ResourceProvider::Nested) {
+        let provider = ResourceProviderKind::of(&resource.deployed.kind);
+        if resource.applied.is_null() || matches!(provider, ResourceProviderKind::Nested) {
             return Ok(self.save(resource).await?);
         }
         resource.deployed.properties = properties;
         resource.sent = None;
-        if let ResourceProvider::Own(own) = provider {
+        if let ResourceProviderKind::Own(own) = provider {
             resource.wanted = self.settings(own, resource)?;
             resource.applied = resource.wanted.clone();
         }
@@ -242,7 +242,7 @@ impl StackJob<'_> {
 
     async fn apply_and_report(
         &self,
-        provider: ResourceProvider,
+        provider: ResourceProviderKind,
         declared: &DeclaredResource,
         resource: &mut StackResource,
         is_retuned: bool,
@@ -265,7 +265,7 @@ impl StackJob<'_> {
                 self.skip(provider, declared, resource).await?;
                 (CreateSkipped, reason)
             }
-            ResourceProvider::Other if self.region.skips_other_types => {
+            ResourceProviderKind::Other if self.region.skips_other_types => {
                 self.add_placeholders(declared, resource);
                 (complete, format!("Skipped the update: {reason}"))
             }

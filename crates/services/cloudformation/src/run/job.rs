@@ -9,9 +9,9 @@ use quorate_control::{CatalogError, StoredRecord, Txn, View};
 use quorate_sdk::{LeasedJobs, RegionApiClient};
 use serde_json::Value;
 
-use crate::error::{Result, StackError, failed};
 use crate::model::{Stack, StackResource, StackStatus};
-use crate::region::CloudFormationRegion;
+use crate::region_stacks::CloudFormationRegion;
+use crate::stack_error::{Result, StackError, failed};
 
 /// How long a call is retried while its API is unavailable.
 pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(300);

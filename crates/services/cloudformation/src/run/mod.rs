@@ -1,15 +1,15 @@
 //! The background job that runs a root stack's operation. All its state is in the catalog, so any gateway can resume it from any
 //! point.
 
-mod apply_settings;
 mod cleanup;
+mod converge_resource;
 mod deletion_checks;
 mod deploy;
-mod forwarded;
+mod dynamic_references;
+mod external_resources;
 mod job;
 mod native_resources;
 mod nested;
-mod phases;
 mod provider;
-mod refresh_references;
 mod restart_database;
+mod stack_status_transitions;

@@ -5,22 +5,22 @@ use std::time::Instant;
 use quorate_sdk::{CallRouting, DelegatedIdentity};
 use quorate_templates::REF;
 use quorate_templates::json_values::{differing, merge, take};
-use quorate_templates::types::{LiveResourceDescription, ResourceTypeDefinition, is_secret};
-use quorate_wire::client::{text, texts};
+use quorate_templates::types::{DescribeResourceResponses, ResourceLifecycleDefinition, is_secret};
+use quorate_wire::in_process_client::{text, texts};
 use serde_json::{Value, json};
 
-use super::apply_settings::{READY_WITHIN, says, unready_state};
+use super::converge_resource::{READY_WITHIN, says, unready_state};
 use super::deletion_checks::DeletionApproval;
+use super::dynamic_references::OUTDATED;
 use super::job::StackJob;
-use super::refresh_references::OUTDATED;
 use crate::dynamic_references::resolve;
-use crate::error::{Result, StackError, failed};
 use crate::model::{NOT_ROLLED_BACK, ResourceRollbackData, StackResource, StackStatus};
+use crate::stack_error::{Result, StackError, failed};
 
 impl StackJob<'_> {
     pub(super) fn settings(
         &self,
-        own: &ResourceTypeDefinition,
+        own: &ResourceLifecycleDefinition,
         resource: &StackResource,
     ) -> Result<Value> {
         let definition = self.region.definition(&self.stack().definition)?;
@@ -32,7 +32,7 @@ impl StackJob<'_> {
 
     pub(super) async fn apply_own(
         &self,
-        own: &ResourceTypeDefinition,
+        own: &ResourceLifecycleDefinition,
         resource: &mut StackResource,
         is_retuned: bool,
     ) -> Result<()> {
@@ -57,7 +57,7 @@ impl StackJob<'_> {
 
     async fn create(
         &self,
-        own: &ResourceTypeDefinition,
+        own: &ResourceLifecycleDefinition,
         resource: &mut StackResource,
     ) -> Result<Value> {
         self.read_references(own, resource).await?;
@@ -92,7 +92,7 @@ impl StackJob<'_> {
 
     async fn update(
         &self,
-        own: &ResourceTypeDefinition,
+        own: &ResourceLifecycleDefinition,
         resource: &mut StackResource,
         is_retuned: bool,
     ) -> Result<Value> {
@@ -108,7 +108,7 @@ impl StackJob<'_> {
             resource.kept.remove(name);
         }
         let live =
-            LiveResourceDescription::described(self.wait_until_settled(own, resource).await?);
+            DescribeResourceResponses::described(self.wait_until_settled(own, resource).await?);
         let former = own.read_before_update(&mut resource.applied, &resource.wanted, live);
         // A resumed job has already changed some settings.
         let first = &mut resource.undo.get_or_insert_default().settings;
@@ -122,7 +122,7 @@ impl StackJob<'_> {
         let found = self
             .put_into_effect(own, resource, has_new_parameters)
             .await?;
-        let live = LiveResourceDescription::described(found.clone()).with_pending_changes();
+        let live = DescribeResourceResponses::described(found.clone()).with_pending_changes();
         if let Some(name) = own.abandoned_change(&former, &resource.wanted, &live) {
             resource.applied[name] = former[name].clone();
             return Err(failed(format!(
@@ -135,7 +135,7 @@ impl StackJob<'_> {
     /// Puts back what the update has changed. None if the resource is gone, and with it those changes.
     async fn roll_back(
         &self,
-        own: &ResourceTypeDefinition,
+        own: &ResourceLifecycleDefinition,
         resource: &mut StackResource,
     ) -> Result<Option<Value>> {
         let undo = resource.undo.clone();
@@ -210,7 +210,7 @@ impl StackJob<'_> {
     /// Sets the tags `aws:cloudformation:*`. As at AWS, that needs no permission.
     async fn set_system_tags(
         &self,
-        own: &ResourceTypeDefinition,
+        own: &ResourceLifecycleDefinition,
         resource: &mut StackResource,
     ) -> Result<()> {
         let stack = self.stack();
@@ -238,7 +238,7 @@ impl StackJob<'_> {
 
     pub(super) async fn delete_own(
         &self,
-        own: &ResourceTypeDefinition,
+        own: &ResourceLifecycleDefinition,
         resource: &mut StackResource,
         clearance: DeletionApproval,
     ) -> Result<()> {
@@ -299,7 +299,7 @@ impl StackJob<'_> {
     }
 }
 
-fn read_attributes(own: &ResourceTypeDefinition, found: &Value, resource: &mut StackResource) {
+fn read_attributes(own: &ResourceLifecycleDefinition, found: &Value, resource: &mut StackResource) {
     let identity = &resource.identity;
     let id = json!(identity.id.as_ref().unwrap_or(&identity.name));
     resource.deployed.attributes = [(REF.to_owned(), id)].into();

@@ -8,10 +8,10 @@ use serde_json::json;
 
 use super::job::StackJob;
 use crate::definition::{fetch, prepare};
-use crate::error::{Result, failed};
 use crate::model::{
     OnFailure, ResourceImports, Stack, StackDefinition, StackOperation, StackResource, StackStatus,
 };
+use crate::stack_error::{Result, failed};
 
 const DEPTH_MAX: usize = 8;
 

@@ -1,15 +1,15 @@
 //! CloudFormation's resource providers: they create each type of stack resource, or skip it.
 
 use quorate_templates::json_values::{set, text};
-use quorate_templates::types::{ResourceTypeDefinition, StackResourceIdentifiers};
+use quorate_templates::types::{ResourceLifecycleDefinition, StackResourceIdentifiers};
 use quorate_templates::{DeclaredResource, REF, SKIPPED};
-use quorate_wire::client::texts;
+use quorate_wire::in_process_client::texts;
 use serde_json::{Value, json};
 
 use super::deletion_checks::DeletionApproval;
 use super::job::StackJob;
-use crate::error::{Result, failed};
 use crate::model::{STACK_TYPE, StackResource};
+use crate::stack_error::{Result, failed};
 
 /// Resource types that are never forwarded. The forwarded endpoint cannot see our resources, so it would only pretend to create
 /// these.
@@ -22,8 +22,8 @@ const NEVER_FORWARDED: [&str; 5] = [
 ];
 
 #[derive(Clone, Copy)]
-pub(super) enum ResourceProvider {
-    Own(&'static ResourceTypeDefinition),
+pub(super) enum ResourceProviderKind {
+    Own(&'static ResourceLifecycleDefinition),
     Nested,
     SecretAttachment,
     /// The resource exists only as an entry in its stack, and nothing is created for it, as at AWS.
@@ -31,16 +31,16 @@ pub(super) enum ResourceProvider {
     Other,
 }
 
-impl ResourceProvider {
-    pub(super) fn of(kind: &str) -> ResourceProvider {
+impl ResourceProviderKind {
+    pub(super) fn of(kind: &str) -> ResourceProviderKind {
         match kind {
-            STACK_TYPE => ResourceProvider::Nested,
-            "AWS::SecretsManager::SecretTargetAttachment" => ResourceProvider::SecretAttachment,
+            STACK_TYPE => ResourceProviderKind::Nested,
+            "AWS::SecretsManager::SecretTargetAttachment" => ResourceProviderKind::SecretAttachment,
             "AWS::CDK::Metadata" | "AWS::CloudFormation::WaitConditionHandle" => {
-                ResourceProvider::Inert
+                ResourceProviderKind::Inert
             }
-            _ => ResourceTypeDefinition::named(kind)
-                .map_or(ResourceProvider::Other, ResourceProvider::Own),
+            _ => ResourceLifecycleDefinition::named(kind)
+                .map_or(ResourceProviderKind::Other, ResourceProviderKind::Own),
         }
     }
 }
@@ -49,12 +49,12 @@ impl StackJob<'_> {
     /// Whether a stack resource needs no update, given that its template properties are unchanged.
     pub(super) fn is_current(
         &self,
-        provider: ResourceProvider,
+        provider: ResourceProviderKind,
         resource: &StackResource,
     ) -> Result<bool> {
         Ok(match provider {
-            ResourceProvider::Own(own) => self.settings(own, resource)? == resource.wanted,
-            ResourceProvider::Nested => false,
+            ResourceProviderKind::Own(own) => self.settings(own, resource)? == resource.wanted,
+            ResourceProviderKind::Nested => false,
             _ => true,
         })
     }
@@ -62,30 +62,30 @@ impl StackJob<'_> {
     /// Creates or updates a resource, and sets its attributes.
     pub(super) async fn apply(
         &self,
-        provider: ResourceProvider,
+        provider: ResourceProviderKind,
         declared: &DeclaredResource,
         resource: &mut StackResource,
         is_retuned: bool,
     ) -> Result<()> {
         let kind = &declared.kind;
         let id = match provider {
-            ResourceProvider::Own(own) => {
+            ResourceProviderKind::Own(own) => {
                 return Box::pin(self.apply_own(own, resource, is_retuned)).await;
             }
-            ResourceProvider::Nested => return Box::pin(self.apply_nested(resource)).await,
-            ResourceProvider::SecretAttachment => {
+            ResourceProviderKind::Nested => return Box::pin(self.apply_nested(resource)).await,
+            ResourceProviderKind::SecretAttachment => {
                 Box::pin(self.attach_secret(&resource.deployed.properties)).await?
             }
-            ResourceProvider::Inert => json!(resource.identity.name),
-            ResourceProvider::Other
+            ResourceProviderKind::Inert => json!(resource.identity.name),
+            ResourceProviderKind::Other
                 if NEVER_FORWARDED.iter().any(|start| kind.starts_with(start)) =>
             {
                 return Err(failed(format!("Quorate does not offer the type {kind}.")));
             }
-            ResourceProvider::Other if self.client.endpoints.forwards("cloudformation") => {
+            ResourceProviderKind::Other if self.client.endpoints.forwards("cloudformation") => {
                 return Box::pin(self.apply_forwarded(declared, resource)).await;
             }
-            ResourceProvider::Other => {
+            ResourceProviderKind::Other => {
                 return Err(failed(format!(
                     "Quorate does not offer the type {kind}. The setting `forward` names an endpoint for it, and `skip_other_types` leaves it out."
                 )));
@@ -98,23 +98,25 @@ impl StackJob<'_> {
 
     /// Applies the destructive parts of a resource's update, which are deferred to the cleanup phase.
     pub(super) async fn finish(&self, resource: &mut StackResource) -> Result<()> {
-        match ResourceProvider::of(&resource.deployed.kind) {
-            ResourceProvider::Own(own) => Box::pin(self.take_steps(own, resource, true)).await,
-            ResourceProvider::Nested => self.finish_nested(resource).await,
+        match ResourceProviderKind::of(&resource.deployed.kind) {
+            ResourceProviderKind::Own(own) => Box::pin(self.take_steps(own, resource, true)).await,
+            ResourceProviderKind::Nested => self.finish_nested(resource).await,
             _ => Ok(()),
         }
     }
 
     pub(super) async fn delete(
         &self,
-        provider: ResourceProvider,
+        provider: ResourceProviderKind,
         resource: &mut StackResource,
         clearance: DeletionApproval,
     ) -> Result<()> {
         match provider {
-            ResourceProvider::Own(own) => Box::pin(self.delete_own(own, resource, clearance)).await,
-            ResourceProvider::Nested => Box::pin(self.delete_nested(resource)).await,
-            ResourceProvider::Other if resource.identity.id.is_some() => {
+            ResourceProviderKind::Own(own) => {
+                Box::pin(self.delete_own(own, resource, clearance)).await
+            }
+            ResourceProviderKind::Nested => Box::pin(self.delete_nested(resource)).await,
+            ResourceProviderKind::Other if resource.identity.id.is_some() => {
                 Box::pin(self.delete_forwarded(resource)).await
             }
             _ => Ok(()),
@@ -123,15 +125,19 @@ impl StackJob<'_> {
 
     /// Whether `skip_other_types` lets the stack skip this resource. That covers other services' types, and Quorate's own that hold
     /// no data and need Lambda or a skipped resource.
-    pub(super) fn may_skip(&self, provider: ResourceProvider, resource: &StackResource) -> bool {
+    pub(super) fn may_skip(
+        &self,
+        provider: ResourceProviderKind,
+        resource: &StackResource,
+    ) -> bool {
         self.region.skips_other_types
             && match provider {
-                ResourceProvider::Own(own) => {
+                ResourceProviderKind::Own(own) => {
                     !own.holds_data
                         && (own.api == "lambda"
                             || resource.deployed.properties.to_string().contains(SKIPPED))
                 }
-                ResourceProvider::Other => true,
+                ResourceProviderKind::Other => true,
                 _ => false,
             }
     }
@@ -139,11 +145,11 @@ impl StackJob<'_> {
     /// Whether a creation that failed for this reason is skipped. A mapping's own mistakes are not.
     pub(super) fn may_skip_creation(
         &self,
-        provider: ResourceProvider,
+        provider: ResourceProviderKind,
         resource: &StackResource,
         reason: &str,
     ) -> bool {
-        let is_mapping = matches!(provider, ResourceProvider::Own(own) if own.api == "lambda");
+        let is_mapping = matches!(provider, ResourceProviderKind::Own(own) if own.api == "lambda");
         let is_of_table =
             text(&resource.deployed.properties["EventSourceArn"]).contains(":dynamodb:");
         let lacks_other = reason.contains(SKIPPED) || reason.contains("Function not found");
@@ -155,7 +161,7 @@ impl StackJob<'_> {
     /// Marks a resource as skipped, and removes the remains of its failed creation.
     pub(super) async fn skip(
         &self,
-        provider: ResourceProvider,
+        provider: ResourceProviderKind,
         declared: &DeclaredResource,
         resource: &mut StackResource,
     ) -> Result<()> {
@@ -208,7 +214,7 @@ impl StackJob<'_> {
 
     /// Adds a database's address to a secret, and returns the secret's ARN.
     async fn attach_secret(&self, properties: &Value) -> Result<Value> {
-        let own = ResourceTypeDefinition::named(&text(&properties["TargetType"]))
+        let own = ResourceLifecycleDefinition::named(&text(&properties["TargetType"]))
             .filter(|own| own.api == "rds")
             .ok_or_else(|| failed("TargetType must be a DB instance or a DB cluster."))?;
         let target = StackResource {

@@ -2,15 +2,17 @@
 
 use std::time::Instant;
 
-use quorate_templates::types::{ResourceApiRequest, ResourceTypeDefinition, applies_immediately};
-use quorate_wire::client::{at, text};
+use quorate_templates::types::{
+    ResourceApiRequest, ResourceLifecycleDefinition, applies_immediately,
+};
+use quorate_wire::in_process_client::{at, text};
 use serde_json::{Value, json};
 
-use super::apply_settings::READY_WITHIN;
+use super::converge_resource::READY_WITHIN;
 use super::job::StackJob;
-use super::provider::ResourceProvider;
-use crate::error::{Result, failed};
+use super::provider::ResourceProviderKind;
 use crate::model::StackResource;
+use crate::stack_error::{Result, failed};
 
 const PENDING: &str = "pending-reboot";
 const FAILED: &str = "failed-to-apply";
@@ -19,10 +21,10 @@ impl StackJob<'_> {
     /// Whether a database runs without the present values of its parameter groups.
     pub(super) async fn lacks_parameters(
         &self,
-        provider: ResourceProvider,
+        provider: ResourceProviderKind,
         resource: &StackResource,
     ) -> Result<bool> {
-        let ResourceProvider::Own(own) = provider else {
+        let ResourceProviderKind::Own(own) = provider else {
             return Ok(false);
         };
         Ok(!resource.applied.is_null()
@@ -38,7 +40,7 @@ impl StackJob<'_> {
     /// `new_parameters`, the engine must take them.
     pub(super) async fn put_into_effect(
         &self,
-        own: &ResourceTypeDefinition,
+        own: &ResourceLifecycleDefinition,
         resource: &mut StackResource,
         has_new_parameters: bool,
     ) -> Result<Value> {
@@ -72,7 +74,7 @@ impl StackJob<'_> {
     /// The states of the parameter groups that a restart of this resource would apply, once none is being applied.
     async fn parameter_states(
         &self,
-        own: &ResourceTypeDefinition,
+        own: &ResourceLifecycleDefinition,
         resource: &StackResource,
     ) -> Result<Vec<String>> {
         let since = Instant::now();

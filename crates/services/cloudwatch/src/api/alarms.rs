@@ -9,7 +9,7 @@ use quorate_control::{StoredRecord, Txn};
 
 use crate::alarms::{Alarm, AlarmEvaluationRule, AlarmHistory, AlarmState, change_state};
 use crate::api::request::CloudWatchRequest;
-use crate::query::MetricShape;
+use crate::query::MetricIdentityParameter;
 
 /// The most alarms in a region. Every process of a region holds a copy of the catalog.
 const ALARMS_MAX: usize = 500;
@@ -189,7 +189,8 @@ impl CloudWatchRequest<'_> {
         ];
         let mut all = self.region.catalog.list::<Alarm>().await?;
         all.retain(|StoredRecord { record, .. }| {
-            MetricShape::deserialize(&record.settings).is_ok_and(|own| own.metric() == metric)
+            MetricIdentityParameter::deserialize(&record.settings)
+                .is_ok_and(|own| own.metric() == metric)
                 && filters
                     .iter()
                     .flatten()

@@ -1,8 +1,8 @@
 //! CloudWatch's operations, in its three protocols.
 
 mod alarms;
-mod forwarding;
 mod insight_rule_report;
+mod local_or_upstream;
 mod model;
 mod permissions;
 mod put;

@@ -10,7 +10,7 @@ use quorate_metrics::SampleSummary;
 use crate::api::request::CloudWatchRequest;
 use crate::errors::invalid_combination;
 use crate::errors::invalid_value;
-use crate::query::MetricShape;
+use crate::query::MetricIdentityParameter;
 
 /// This and the following constants are AWS's limits on a `PutMetricData` request.
 const DATA_MAX: usize = 1_000;
@@ -33,7 +33,7 @@ const UNITS: &[&str] = &[
 #[serde(rename_all = "PascalCase")]
 struct MetricDatum {
     #[serde(flatten)]
-    metric: MetricShape,
+    metric: MetricIdentityParameter,
     timestamp: Option<f64>,
     value: Option<f64>,
     #[serde(default)]

@@ -12,7 +12,8 @@ use crate::errors::invalid_combination;
 use crate::errors::invalid_value;
 use crate::history::KEPT_S;
 use crate::query::{
-    MetricDataQuery, MetricShape, QueryPlan, Statistic, TimeSeries, by_period, check_period,
+    MetricDataQuery, MetricIdentityParameter, QueryPlan, Statistic, TimeSeries, by_period,
+    check_period,
 };
 
 /// AWS's limits on listing and reading metrics.
@@ -42,7 +43,7 @@ impl CloudWatchRequest<'_> {
             .0
             .into_keys()
             .filter(|metric| is_of_account && filter.admits(metric))
-            .map(MetricShape::of);
+            .map(MetricIdentityParameter::of);
         let (page, next) =
             TokenPageRequest::new(LISTED_MAX, &self.input.next_token)?.cut(by_position(found));
         Ok(json!({ "Metrics": page, "NextToken": next }))

@@ -3,7 +3,7 @@
 use quorate_wire::framework::{ApiCallError, TagChange};
 
 use crate::api::model::Input;
-use crate::query::MetricShape;
+use crate::query::MetricIdentityParameter;
 use crate::region::CloudWatchRegion;
 
 pub(super) struct CloudWatchRequest<'a> {
@@ -13,8 +13,8 @@ pub(super) struct CloudWatchRequest<'a> {
 
 impl CloudWatchRequest<'_> {
     /// The metric that the request names, or its filter of metrics.
-    pub(super) fn metric(&self) -> Result<MetricShape, ApiCallError> {
-        Ok(MetricShape {
+    pub(super) fn metric(&self) -> Result<MetricIdentityParameter, ApiCallError> {
+        Ok(MetricIdentityParameter {
             namespace: self.input.namespace.cloned().unwrap_or_default(),
             metric_name: self.input.metric_name.cloned().unwrap_or_default(),
             dimensions: self.input.dimensions.parse()?.unwrap_or_default(),

@@ -17,10 +17,10 @@ use serde_json::Value;
 use quorate_control::retry;
 use quorate_wire::cbor;
 use quorate_wire::protocol::AwsWireProtocol;
-use quorate_wire::service::{AuthenticatedApiCall, CallHandlingSide};
+use quorate_wire::service::{AuthenticatedApiCall, LocalOrUpstreamHandling};
 
 use crate::alarms::{deliver, evaluate};
-use crate::api::forwarding::side_of;
+use crate::api::local_or_upstream::side_of;
 use crate::api::model::{Input, Op};
 use crate::api::query_protocol::{from_form, to_elements};
 use crate::api::request::CloudWatchRequest;
@@ -157,9 +157,9 @@ impl FrameworkServiceSpec for CloudWatchService {
         Ok((action.to_owned(), members))
     }
 
-    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> LocalOrUpstreamHandling {
         self.region_of(parsed.call)
-            .map_or(CallHandlingSide::There, |region| {
+            .map_or(LocalOrUpstreamHandling::There, |region| {
                 side_of(region.catalog.view(), parsed.operation, &parsed.input)
             })
     }

@@ -3,12 +3,14 @@
 mod expression;
 mod label;
 mod math;
+mod metric_data_query;
 mod plan;
 mod search;
-mod shapes;
 mod statistic;
 
 pub(crate) use math::TimeSeries;
+pub(crate) use metric_data_query::{
+    MetricDataQuery, MetricIdentityParameter, MetricStat, check_period,
+};
 pub(crate) use plan::{QueryPlan, by_period};
-pub(crate) use shapes::{MetricDataQuery, MetricShape, MetricStat, check_period};
 pub(crate) use statistic::Statistic;

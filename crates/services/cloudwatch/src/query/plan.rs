@@ -11,8 +11,8 @@ use crate::history::MetricHistoryClient;
 use crate::query::expression::MathExpression;
 use crate::query::label::labelled;
 use crate::query::math::{self, MathValue, TimeSeries};
+use crate::query::metric_data_query::MetricDataQuery;
 use crate::query::search::SearchExpression;
-use crate::query::shapes::MetricDataQuery;
 use crate::query::statistic::Statistic;
 
 /// AWS's limits on the number of queries and of search results.
@@ -26,21 +26,21 @@ const READ_S_MAX: u64 = 400_000;
 pub(crate) struct QueryPlan {
     queries: Vec<MetricDataQuery>,
     /// The stored metrics and searches that the metric queries read, by query id or search key.
-    sources: BTreeMap<String, MetricQuerySource>,
+    sources: BTreeMap<String, MetricStatisticQuery>,
     /// The metric math expressions with their query ids, in dependency order.
     expressions: Vec<(String, MathExpression)>,
     /// The shortest period among the plan's queries.
     pub(crate) period_s: u64,
 }
 
-struct MetricQuerySource {
-    metrics: MetricSelector,
+struct MetricStatisticQuery {
+    metrics: MetricNameOrSearch,
     statistic: Statistic,
     period_s: u64,
     unit: Option<String>,
 }
 
-enum MetricSelector {
+enum MetricNameOrSearch {
     Named(MetricIdentity),
     Searched(SearchExpression),
 }
@@ -72,7 +72,7 @@ fn search_key(id: &str, arguments: &[MathExpression]) -> String {
 fn search_source(
     query: &MetricDataQuery,
     arguments: &[MathExpression],
-) -> Result<MetricQuerySource, ApiCallError> {
+) -> Result<MetricStatisticQuery, ApiCallError> {
     let (text, statistic, period_s) = match arguments {
         [MathExpression::Text(text), MathExpression::Text(statistic)] => {
             (text, statistic, query.period.unwrap_or(300))
@@ -91,8 +91,8 @@ fn search_source(
     };
     let search = SearchExpression::parse(text)
         .ok_or_else(|| in_expression(&query.id, "the search cannot be read"))?;
-    Ok(MetricQuerySource {
-        metrics: MetricSelector::Searched(search),
+    Ok(MetricStatisticQuery {
+        metrics: MetricNameOrSearch::Searched(search),
         statistic: Statistic::parse(statistic)?,
         period_s: period_s.into(),
         unit: None,
@@ -128,11 +128,11 @@ impl QueryPlan {
             )?;
             match (&query.metric_stat, &query.expression) {
                 (Some(stat), None) => {
-                    let metrics = MetricSelector::Named(stat.metric.metric());
+                    let metrics = MetricNameOrSearch::Named(stat.metric.metric());
                     let statistic = Statistic::parse(&stat.stat)?;
                     sources.insert(
                         id.clone(),
-                        MetricQuerySource {
+                        MetricStatisticQuery {
                             metrics,
                             statistic,
                             period_s: stat.period.into(),
@@ -189,7 +189,7 @@ impl QueryPlan {
         if self
             .sources
             .values()
-            .any(|source| matches!(source.metrics, MetricSelector::Searched(_)))
+            .any(|source| matches!(source.metrics, MetricNameOrSearch::Searched(_)))
         {
             known.extend(history.newest("", span_s.start).await?.0.into_keys());
         }
@@ -197,8 +197,8 @@ impl QueryPlan {
         let mut wanted = Vec::new();
         for (key, source) in &self.sources {
             let found: Vec<&MetricIdentity> = match &source.metrics {
-                MetricSelector::Named(metric) => vec![metric],
-                MetricSelector::Searched(search) => known
+                MetricNameOrSearch::Named(metric) => vec![metric],
+                MetricNameOrSearch::Searched(search) => known
                     .iter()
                     .filter(|metric| search.admits(metric))
                     .collect(),
@@ -268,12 +268,12 @@ struct QueryEvaluation<'a> {
 
 impl<'a> QueryEvaluation<'a> {
     fn blank(plan: &'a QueryPlan, span_s: Range<u64>) -> QueryEvaluation<'a> {
-        let blank = |source: &MetricQuerySource| match source.metrics {
-            MetricSelector::Named(_) => MathValue::Line(TimeSeries {
+        let blank = |source: &MetricStatisticQuery| match source.metrics {
+            MetricNameOrSearch::Named(_) => MathValue::Line(TimeSeries {
                 period_s: source.period_s,
                 ..TimeSeries::default()
             }),
-            MetricSelector::Searched(_) => MathValue::Lines(Vec::new()),
+            MetricNameOrSearch::Searched(_) => MathValue::Lines(Vec::new()),
         };
         QueryEvaluation {
             plan,
@@ -306,7 +306,7 @@ impl<'a> QueryEvaluation<'a> {
     fn enter(
         &mut self,
         key: &'a str,
-        source: &MetricQuerySource,
+        source: &MetricStatisticQuery,
         metric: &MetricIdentity,
         series: Option<&MetricDataPoints>,
     ) {

@@ -18,11 +18,11 @@ pub(super) enum SearchExpression {
     Any(Vec<SearchExpression>),
 }
 
-type SearchTokens<'a> = VecDeque<&'a str>;
+type SearchExpressionTokens<'a> = VecDeque<&'a str>;
 
 impl SearchExpression {
     pub(super) fn parse(mut text: &str) -> Option<SearchExpression> {
-        let mut tokens = SearchTokens::new();
+        let mut tokens = SearchExpressionTokens::new();
         while let Some(first) = text.trim_start().chars().next() {
             text = text.trim_start();
             let end = match first {
@@ -84,7 +84,7 @@ impl SearchExpression {
 
 /// Parses the terms of a `SEARCH` expression up to and including the next closing parenthesis.
 fn group(
-    tokens: &mut SearchTokens<'_>,
+    tokens: &mut SearchExpressionTokens<'_>,
     property: Option<&str>,
     depth: usize,
 ) -> Option<SearchExpression> {
@@ -103,7 +103,7 @@ fn group(
 }
 
 fn term(
-    tokens: &mut SearchTokens<'_>,
+    tokens: &mut SearchExpressionTokens<'_>,
     property: Option<&str>,
     depth: usize,
 ) -> Option<SearchExpression> {

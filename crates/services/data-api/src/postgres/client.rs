@@ -18,10 +18,10 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::metered_socket::{MeteredReader, ReadByteCounter};
 use super::values::{column, type_of};
-use crate::cluster_lookup::WriterConnectionInfo;
 use crate::error::DataApiError;
 use crate::placeholders::RewrittenStatement;
 use crate::request::SqlParameter;
+use crate::service_lookups::WriterConnectionInfo;
 use crate::session::{DatabaseLogin, DatabaseSession, ENGINE_IDLE_S, SessionControlCommand};
 use crate::statement_result::StatementResult;
 

@@ -3,9 +3,9 @@
 use async_trait::async_trait;
 
 use super::*;
-use crate::cluster_lookup::WriterConnectionInfo;
 use crate::placeholders::RewrittenStatement;
 use crate::request::SqlParameter;
+use crate::service_lookups::WriterConnectionInfo;
 use crate::statement_result::StatementResult;
 
 /// The statements and control commands that a mock session received.

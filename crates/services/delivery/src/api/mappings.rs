@@ -14,8 +14,8 @@ use quorate_wire::framework::{
 use quorate_wire::model::OperationEnum;
 use serde_json::{Value, json};
 
+use super::event_source_settings::{apply, mapping_view, sending_action};
 use super::model::{Input, Op};
-use super::settings::{apply, mapping_view, sending_action};
 use crate::model::{EventSourceMapping, StreamCheckpoint};
 
 const MAPPINGS_MAX: usize = 1_000;

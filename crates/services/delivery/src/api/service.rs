@@ -11,12 +11,12 @@ use quorate_wire::framework::{
     ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol,
 };
-use quorate_wire::service::{AuthenticatedApiCall, CallHandlingSide};
+use quorate_wire::service::{AuthenticatedApiCall, LocalOrUpstreamHandling};
 use serde_json::{Map, Value, json};
 
 use super::mappings::MappingApiRequest;
 use super::model::{Input, Op};
-use crate::region::DeliveryRegionContext;
+use crate::stream_delivery_jobs::DeliveryRegionContext;
 
 /// Event source mappings, in all regions that this gateway serves.
 pub struct EventSourceMappingService(Vec<Arc<DeliveryRegionContext>>);
@@ -110,19 +110,19 @@ impl FrameworkServiceSpec for EventSourceMappingService {
         Ok(((*operation).to_owned(), members))
     }
 
-    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> LocalOrUpstreamHandling {
         let Ok(request) = self.read(parsed) else {
-            return CallHandlingSide::There;
+            return LocalOrUpstreamHandling::There;
         };
         match parsed.input.event_source_arn.non_empty() {
-            Some(arn) if arn.starts_with("arn:aws:dynamodb:") => CallHandlingSide::Here,
+            Some(arn) if arn.starts_with("arn:aws:dynamodb:") => LocalOrUpstreamHandling::Here,
             None if parsed.operation == Op::ListEventSourceMappings
                 && parsed.input.marker.get().is_none() =>
             {
-                CallHandlingSide::Both("EventSourceMappings")
+                LocalOrUpstreamHandling::Both("EventSourceMappings")
             }
-            None if request.is_own() => CallHandlingSide::Here,
-            _ => CallHandlingSide::There,
+            None if request.is_own() => LocalOrUpstreamHandling::Here,
+            _ => LocalOrUpstreamHandling::There,
         }
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_sdk::{ApiError, RegionApiClient};
-use quorate_wire::client::text;
+use quorate_wire::in_process_client::text;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 

@@ -6,7 +6,7 @@ use quorate_kms::{KeyUseError, UnusableKeyCause, UnusableKeyRecord, require_usab
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::response::seconds;
+use crate::api::response_format::seconds;
 use crate::model::{TableRecord, TableStatus};
 
 impl RequestContext<'_> {

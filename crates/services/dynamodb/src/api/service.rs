@@ -12,7 +12,7 @@ use quorate_wire::call_permissions::AllowedResources;
 use quorate_wire::call_permissions::{
     AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission, target_operation,
 };
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::model::OperationEnum;
 use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
 use serde_json::json;
@@ -24,7 +24,7 @@ use crate::api::dispatch::dispatch;
 use crate::api::error::ApiError;
 use crate::api::model::Op;
 use crate::api::region::DynamoDbRegion;
-use crate::api::test_namespace::{TestModeTablePrefix, table_prefix};
+use crate::api::test_namespace::{AccessKeyTablePrefix, table_prefix};
 use crate::api::{permissions, streams};
 use crate::model::TableNumber;
 
@@ -130,7 +130,7 @@ impl DynamoDbService {
         };
         let body = unpack(&call.headers, &call.body)?;
         if context.region.tables_per_key
-            && let Some(namespace) = table_prefix(&call.access_key).map(TestModeTablePrefix)
+            && let Some(namespace) = table_prefix(&call.access_key).map(AccessKeyTablePrefix)
         {
             let body = namespace.request(context.operation, body);
             return namespace.answer(context.operation, Box::pin(perform(&context, &body)).await);
@@ -197,7 +197,7 @@ fn respond(
 
 /// Maps a gateway error to DynamoDB's HTTP status and error code. DynamoDB has its own code names, and returns 400 for every
 /// signature error.
-fn refusal(error: &ApiListenerError) -> (StatusCode, &'static str) {
+fn refusal(error: &ApiRequestRejection) -> (StatusCode, &'static str) {
     let code = match error.code {
         "MissingAuthenticationToken" => "MissingAuthenticationTokenException",
         "IncompleteSignature" => "IncompleteSignatureException",
@@ -212,7 +212,7 @@ fn refusal(error: &ApiListenerError) -> (StatusCode, &'static str) {
     (StatusCode::BAD_REQUEST, code)
 }
 
-fn refuse(request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+fn refuse(request_id: &str, error: &ApiRequestRejection) -> Response<Bytes> {
     let (status, code) = refusal(error);
     let body = json!({
         "__type": format!("com.amazon.coral.service#{code}"),
@@ -243,7 +243,7 @@ impl AwsService for DynamoDbService {
     ) -> PermissionsFuture<'a> {
         let needs = self
             .needs_of(call, depth)
-            .map_err(|error| ApiListenerError {
+            .map_err(|error| ApiRequestRejection {
                 status: error.status,
                 code: error.code,
                 message: error.message,
@@ -263,7 +263,7 @@ impl AwsService for DynamoDbService {
         self.serve(call, Some(scope))
     }
 
-    fn refuse(&self, request_id: &str, error: &ApiListenerError) -> Response<Bytes> {
+    fn refuse(&self, request_id: &str, error: &ApiRequestRejection) -> Response<Bytes> {
         refuse(request_id, error)
     }
 }

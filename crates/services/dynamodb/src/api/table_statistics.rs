@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-use crate::messages::{PartitionOp, PartitionResponse};
+use crate::messages::{PartitionResponse, PartitionRpcOperation};
 use crate::model::{IndexNumber, PartitionNumber, TableNumber};
-use crate::routing::{PartitionAddress, PartitionClient};
+use crate::routing::{PartitionClient, PartitionRequestTarget};
 
 /// How long cached statistics are served before the partitions are queried again.
 const FRESH_FOR: Duration = Duration::from_secs(1);
@@ -115,11 +115,13 @@ impl PartitionStatsCache {
                 let calls = self.calls.clone();
                 let number = partition.number;
                 under_way.spawn(async move {
-                    let to = PartitionAddress::Partition(number);
+                    let to = PartitionRequestTarget::Partition(number);
                     (
                         number,
                         index,
-                        calls.send_idempotent(&to, PartitionOp::Measure).await,
+                        calls
+                            .send_idempotent(&to, PartitionRpcOperation::Measure)
+                            .await,
                     )
                 });
             }

@@ -20,9 +20,9 @@ pub fn table_prefix(access_key: &str) -> Option<String> {
 }
 
 /// The prefix of one access key's table names, in test mode.
-pub(super) struct TestModeTablePrefix(pub(super) String);
+pub(super) struct AccessKeyTablePrefix(pub(super) String);
 
-impl TestModeTablePrefix {
+impl AccessKeyTablePrefix {
     /// Adds the access key's prefix to the table names in a request. A malformed body stays as it is, for the handler's error.
     pub(super) fn request(&self, operation: &str, body: Bytes) -> Bytes {
         let Ok(mut request @ Value::Object(_)) = serde_json::from_slice(&body) else {

@@ -11,8 +11,8 @@ use quorate_metrics::{MetricRecorder, MetricSubject, SampleSummary};
 
 use crate::api::call_counters::OPERATIONS;
 use crate::api::catalog_gauges::record_levels;
+use crate::api::contributor_key_counts::ContributorKeyTracker;
 use crate::api::error::ApiError;
-use crate::api::hot_keys::ContributorKeyTracker;
 use crate::api::items::admission::is_throttled;
 use crate::api::streams::label_of;
 use crate::model::{IndexNumber, TableBillingMode, TableNumber, TableRecord};

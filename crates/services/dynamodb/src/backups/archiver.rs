@@ -10,18 +10,18 @@ use std::ops::Range;
 use quorate_archive::ArchiveError;
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
-use quorate_dynamo_store::{ChangeLogSnapshot, ChangeSequence, ItemChange, PartitionId};
+use quorate_dynamo_store::{ChangeLogReadView, ChangeSequence, ItemChange, PartitionId};
 
 use crate::backups::error::BackupJobError;
 use crate::backups::file_format::{BackupFileReader, BackupFileWriter};
 use crate::backups::job_context::BackupJobContext;
 use crate::backups::record_updates::{close, fix_point, is_read};
-use crate::messages::{ChangeLogRequest, PartitionOp, PartitionResponse};
+use crate::messages::{ChangeLogRequest, PartitionResponse, PartitionRpcOperation};
 use crate::model::{
     ArchivedLogEnd, BackupChain, BackupState, BaseBackup, IndexNumber, PartitionNumber,
-    TableBackupOrigin, TableBackupRecord, TableRecord, TableStatus,
+    TableBackupKind, TableBackupRecord, TableRecord, TableStatus,
 };
-use crate::routing::{PartitionAddress, PartitionCallError};
+use crate::routing::{PartitionCallError, PartitionRequestTarget};
 
 /// The size limit of one file of a base backup. A node's disk needs this much free space.
 const FILE_BYTES_MAX: u64 = 256 << 20;
@@ -87,7 +87,7 @@ impl BackupArchiver<'_> {
             )
             .await?;
         }
-        if matches!(self.backup().kind, TableBackupOrigin::Continuous(_)) {
+        if matches!(self.backup().kind, TableBackupKind::Continuous(_)) {
             self.forget_old().await?;
         } else if point_in_time.is_some_and(|point_in_time| chain.reaches(point_in_time)) {
             close(&self.site.catalog, &self.stored, BackupState::Whole).await?;
@@ -103,11 +103,11 @@ impl BackupArchiver<'_> {
             .read::<TableRecord>(&self.backup().table_name)?;
         let table = table.ok_or(BackupJobError::Overtaken)?.record;
         if table.status == TableStatus::Deleting
-            && matches!(self.backup().kind, TableBackupOrigin::Continuous(_))
+            && matches!(self.backup().kind, TableBackupKind::Continuous(_))
             && self.restores_latest().await?
         {
             let last = TableBackupRecord {
-                kind: TableBackupOrigin::OfDeleted,
+                kind: TableBackupKind::OfDeleted,
                 final_size: Some(self.measure().await?),
                 point_in_time: None,
                 table,
@@ -158,8 +158,8 @@ impl BackupArchiver<'_> {
         for partition in route.all(IndexNumber::TABLE) {
             let PartitionResponse::Measured(measured) = calls
                 .send_idempotent(
-                    &PartitionAddress::Partition(partition.number),
-                    PartitionOp::Measure,
+                    &PartitionRequestTarget::Partition(partition.number),
+                    PartitionRpcOperation::Measure,
                 )
                 .await?
             else {
@@ -175,7 +175,7 @@ impl BackupArchiver<'_> {
         let backup = self.backup();
         backup.chain.bases.last().is_none_or(|last| {
             let age_ms = UnixMillis::now().millis_since(last.from.max(backup.created_at()));
-            let is_old = matches!(backup.kind, TableBackupOrigin::Continuous(_))
+            let is_old = matches!(backup.kind, TableBackupKind::Continuous(_))
                 && backup.chain.log.end > last.log.end
                 && u128::from(age_ms) >= self.site.base_every.as_millis();
             is_old || Some(last.attempt) <= backup.damaged_attempt
@@ -211,10 +211,14 @@ impl BackupArchiver<'_> {
                 let position = row
                     .first_chunk()
                     .map_or(0, |first| u64::from_be_bytes(*first));
-                let to = PartitionAddress::within(&backup.table_name, &backup.table, position);
+                let to =
+                    PartitionRequestTarget::within(&backup.table_name, &backup.table, position);
                 let PartitionResponse::Copied(items, row) = site
                     .calls
-                    .send_idempotent(&to, PartitionOp::Changes(ChangeLogRequest::Copy(row)))
+                    .send_idempotent(
+                        &to,
+                        PartitionRpcOperation::Changes(ChangeLogRequest::Copy(row)),
+                    )
                     .await?
                 else {
                     return Err(PartitionCallError::unexpected().into());
@@ -235,7 +239,7 @@ impl BackupArchiver<'_> {
     async fn extend_log(
         &self,
         chain: &mut BackupChain,
-    ) -> Result<Vec<ChangeLogSnapshot>, BackupJobError> {
+    ) -> Result<Vec<ChangeLogReadView>, BackupJobError> {
         let site = self.site;
         let backup = self.backup();
         loop {
@@ -317,10 +321,10 @@ impl BackupArchiver<'_> {
         partition: PartitionId,
         op: ChangeLogRequest,
     ) -> Result<PartitionResponse, PartitionCallError> {
-        let to = PartitionAddress::Partition(PartitionNumber(partition.0));
+        let to = PartitionRequestTarget::Partition(PartitionNumber(partition.0));
         self.site
             .calls
-            .send_idempotent(&to, PartitionOp::Changes(op))
+            .send_idempotent(&to, PartitionRpcOperation::Changes(op))
             .await
     }
 

@@ -22,7 +22,7 @@ use crate::backups::job_context::BackupJobContext;
 use crate::messages::{BulkLoadMessage, SEED};
 use crate::model::partition_spec::spec_of;
 use crate::model::{
-    HashRange, IndexBackfillMethod, IndexNumber, NodeDataFolderRecord, PartitionNumber,
+    HashRange, IndexBackfillState, IndexNumber, NodeFolderAndFeatures, PartitionNumber,
     PartitionRecord, PartitionState, TableNumber, TableNumberCounters, TableRecord,
 };
 use crate::routing::PartitionCallError;
@@ -37,7 +37,7 @@ const SEEDED_BYTES_MIN: u64 = 8 << 20;
 
 /// The kind of object that a bulk load fills: a new table or a new GSI.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum BulkLoadTarget {
+pub(super) enum BulkLoadKind {
     /// The bulk load fills a table that is being created, with its indexes. Each attempt allocates a new internal table number,
     /// which the table then takes.
     Table,
@@ -46,22 +46,22 @@ pub(super) enum BulkLoadTarget {
     Index(IndexNumber),
 }
 
-impl BulkLoadTarget {
+impl BulkLoadKind {
     fn number_successor(self, successor: &mut PartitionRecord, number: TableNumber) {
         match self {
-            BulkLoadTarget::Table => successor.table = number,
-            BulkLoadTarget::Index(_) => successor.stored_under = Some(number),
+            BulkLoadKind::Table => successor.table = number,
+            BulkLoadKind::Index(_) => successor.stored_under = Some(number),
         }
     }
 
     /// Updates the table's record for the swap to the bulk-loaded partitions. False if the table no longer waits for this load.
     fn reach(self, table: &mut TableRecord, number: TableNumber) -> bool {
         match self {
-            BulkLoadTarget::Table => {
+            BulkLoadKind::Table => {
                 table.number = number;
                 table.filling.is_some()
             }
-            BulkLoadTarget::Index(index) => table.end_seeding(index, IndexBackfillMethod::Seeded),
+            BulkLoadKind::Index(index) => table.end_seeding(index, IndexBackfillState::Seeded),
         }
     }
 }
@@ -79,7 +79,7 @@ pub(super) fn supported_by_all<'n>(
         let home = site
             .catalog
             .view()
-            .read::<NodeDataFolderRecord>(node.as_str())?;
+            .read::<NodeFolderAndFeatures>(node.as_str())?;
         if !home.is_some_and(|home| home.record.takes_seeds) {
             return Ok(false);
         }
@@ -91,7 +91,7 @@ pub(super) fn supported_by_all<'n>(
 pub(super) async fn seed(
     site: &BackupJobContext,
     table: &StoredRecord<TableRecord>,
-    goal: BulkLoadTarget,
+    goal: BulkLoadKind,
     mut partitions: Vec<StoredRecord<PartitionRecord>>,
     mut seeds: BulkLoadRows,
 ) -> Result<(), BackupJobError> {
@@ -222,7 +222,7 @@ fn successor(old: &StoredRecord<PartitionRecord>, range: HashRange) -> Partition
 async fn swap(
     site: &BackupJobContext,
     table: &StoredRecord<TableRecord>,
-    (goal, number): (BulkLoadTarget, TableNumber),
+    (goal, number): (BulkLoadKind, TableNumber),
     old: &[StoredRecord<PartitionRecord>],
     successors: &[(PartitionNumber, PartitionRecord)],
 ) -> Result<(), BackupJobError> {

@@ -18,7 +18,7 @@ use quorate_dynamo_store::ItemChange;
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::backups::reader::BackupReader;
-use crate::model::{ExportImportJob, ExportImportTotals, ExportSettings};
+use crate::model::{ExportImportRecord, ExportImportResult, ExportSettings};
 
 /// The size limit of one export file, whose lines are held in memory.
 const FILE_BYTES_MAX: usize = 32 << 20;
@@ -26,9 +26,9 @@ const FILE_BYTES_MAX: usize = 32 << 20;
 pub(super) async fn export(
     site: &BackupJobContext,
     id: &str,
-    transfer: &ExportImportJob,
+    transfer: &ExportImportRecord,
     export: &ExportSettings,
-) -> Result<ExportImportTotals, BackupJobError> {
+) -> Result<ExportImportResult, BackupJobError> {
     let bucket = site.archive()?.bucket(&transfer.place.bucket)?;
     bucket
         .put(&transfer.key(&format!("{id}/_started")), Vec::new())
@@ -44,7 +44,7 @@ pub(super) async fn export(
         lines: Vec::new(),
         count: 0,
         listed: Vec::new(),
-        tally: ExportImportTotals::default(),
+        tally: ExportImportResult::default(),
     };
     let add = async |change: ItemChange| files.add(&change).await;
     match export.increment {
@@ -64,7 +64,7 @@ pub(super) async fn export(
 struct ExportFileWriter<'a> {
     bucket: UserBucket,
     id: &'a str,
-    transfer: &'a ExportImportJob,
+    transfer: &'a ExportImportRecord,
     export: &'a ExportSettings,
     schema: KeySchema,
     /// The buffered lines of the export file being written. The next field counts them.
@@ -72,7 +72,7 @@ struct ExportFileWriter<'a> {
     count: u64,
     /// The manifest line of each file that has already been written.
     listed: Vec<String>,
-    tally: ExportImportTotals,
+    tally: ExportImportResult,
 }
 
 impl ExportFileWriter<'_> {

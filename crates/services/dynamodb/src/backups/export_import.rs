@@ -8,15 +8,15 @@ use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::backups::{export, import};
 use crate::model::{
-    DAY_MS, ExportImportJob, ExportImportTotals, ExportOrImport, NewTableDataSource, TableRecord,
-    TableStatus,
+    DAY_MS, ExportImportRecord, ExportImportResult, ExportOrImport, NewTableDataSource,
+    TableRecord, TableStatus,
 };
 
 /// How long a finished transfer's record is kept, as at AWS.
 const KEPT_MS: u64 = 90 * DAY_MS;
 
 /// Whether an export or import must be run, or its expired record removed.
-pub(super) fn is_due(transfer: &ExportImportJob, now: UnixMillis) -> bool {
+pub(super) fn is_due(transfer: &ExportImportRecord, now: UnixMillis) -> bool {
     transfer
         .ended
         .as_ref()
@@ -25,7 +25,7 @@ pub(super) fn is_due(transfer: &ExportImportJob, now: UnixMillis) -> bool {
 
 pub(super) async fn step(site: &BackupJobContext, id: &str) -> Result<(), BackupJobError> {
     let catalog = &site.catalog;
-    let stored = catalog.read::<ExportImportJob>(id).await?;
+    let stored = catalog.read::<ExportImportRecord>(id).await?;
     let Some(stored) = stored.filter(|stored| is_due(&stored.record, UnixMillis::now())) else {
         return Ok(());
     };
@@ -41,7 +41,7 @@ pub(super) async fn step(site: &BackupJobContext, id: &str) -> Result<(), Backup
     // If an import failed only because some items were invalid, the table stays with the valid ones. After any other failure it is
     // deleted.
     let leaves_table = tally.failure.is_none() || tally.skipped > 0;
-    let ended = ExportImportJob {
+    let ended = ExportImportRecord {
         ended: Some((UnixMillis::now(), tally)),
         ..transfer.clone()
     };
@@ -70,7 +70,7 @@ pub(super) async fn step(site: &BackupJobContext, id: &str) -> Result<(), Backup
 }
 
 /// The final result of an export or import that failed with this error. Returns the error itself if the job is to be retried.
-fn failed(error: BackupJobError) -> Result<ExportImportTotals, BackupJobError> {
+fn failed(error: BackupJobError) -> Result<ExportImportResult, BackupJobError> {
     let code = match &error {
         _ if error.is_transient() => return Err(error),
         BackupJobError::Archive(ArchiveError::NoBucket { .. }) => "S3NoSuchBucket",
@@ -80,8 +80,8 @@ fn failed(error: BackupJobError) -> Result<ExportImportTotals, BackupJobError> {
         BackupJobError::Archive(ArchiveError::BadName { .. }) => "ValidationException",
         _ => "InternalServerError",
     };
-    Ok(ExportImportTotals {
+    Ok(ExportImportResult {
         failure: Some((code.to_owned(), error.to_string())),
-        ..ExportImportTotals::default()
+        ..ExportImportResult::default()
     })
 }

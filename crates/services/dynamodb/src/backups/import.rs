@@ -9,7 +9,7 @@ use quorate_dynamo_lang::item_bytes;
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::backups::table_fill::NewTableLoader;
-use crate::model::{ExportImportJob, ExportImportTotals, ImportSettings};
+use crate::model::{ExportImportRecord, ExportImportResult, ImportSettings};
 
 /// Where the logs of imports lie in their bucket. They are never imported.
 const LOGS: &str = "AWSDynamoDB/import-logs/";
@@ -20,9 +20,9 @@ const MESSAGE_CHARS_MAX: usize = 500;
 pub(super) async fn import(
     site: &BackupJobContext,
     id: &str,
-    transfer: &ExportImportJob,
+    transfer: &ExportImportRecord,
     import: &ImportSettings,
-) -> Result<ExportImportTotals, BackupJobError> {
+) -> Result<ExportImportResult, BackupJobError> {
     let place = &transfer.place;
     let bucket = site.archive()?.bucket(&place.bucket)?;
     let prefix = place.prefix.as_deref().unwrap_or_default();
@@ -72,7 +72,7 @@ pub(super) async fn import(
 #[derive(Default)]
 struct ImportErrorLog {
     lines: String,
-    tally: ExportImportTotals,
+    tally: ExportImportResult,
 }
 
 impl ImportErrorLog {
@@ -84,7 +84,7 @@ impl ImportErrorLog {
         }
     }
 
-    async fn store(mut self, bucket: &UserBucket, key: &str) -> ExportImportTotals {
+    async fn store(mut self, bucket: &UserBucket, key: &str) -> ExportImportResult {
         let Some(first) = self.lines.lines().next().map(str::to_owned) else {
             return self.tally;
         };

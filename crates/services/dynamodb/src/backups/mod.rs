@@ -5,14 +5,14 @@
 
 mod archiver;
 mod bulk_load;
-pub(crate) mod cross_region;
+pub(crate) mod cross_region_restore;
 mod error;
 mod export;
 mod export_import;
 mod file_format;
 mod import;
-mod index_bulk_load;
 mod job_context;
+mod new_gsi_backfill;
 mod raft_loader;
 mod reader;
 mod record_updates;

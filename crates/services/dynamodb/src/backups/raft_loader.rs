@@ -13,9 +13,9 @@ use quorate_dynamo_store::{BulkLoadRows, WriteOp};
 
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
-use crate::messages::{PartitionOp, PartitionResponse, TableFillWriteOutcome};
+use crate::messages::{PartitionResponse, PartitionRpcOperation, TableFillWriteOutcome};
 use crate::model::{IndexNumber, PartitionNumber, TableRecord};
-use crate::routing::{PartitionAddress, PartitionCallError};
+use crate::routing::{PartitionCallError, PartitionRequestTarget};
 
 const BATCH_ITEMS_MAX: usize = 1_000;
 const BATCH_BYTES_MAX: usize = 2 << 20;
@@ -75,8 +75,8 @@ async fn send(
         parts.entry(number).or_default().push(write);
     }
     let sent = parts.into_iter().map(|(number, part)| async move {
-        let to = PartitionAddress::Partition(number);
-        let op = PartitionOp::Load(part.clone());
+        let to = PartitionRequestTarget::Partition(number);
+        let op = PartitionRpcOperation::Load(part.clone());
         let fates = match site.calls.write(&to, op).await {
             Ok(PartitionResponse::Loaded(fates)) => fates,
             other => vec![TableFillWriteOutcome::Again(format!("{other:?}")); part.len()],

@@ -36,7 +36,10 @@ impl<'a> BackupReader<'a> {
             .map(|region| NeighbourRegion::new(&site.links, region));
         let backup = loop {
             let backup: Option<TableBackupRecord> = match &far {
-                Some(far) => far.ask(super::cross_region::BACKUP, &of.backup).await?,
+                Some(far) => {
+                    far.ask(super::cross_region_restore::BACKUP, &of.backup)
+                        .await?
+                }
                 None => site
                     .catalog
                     .view()

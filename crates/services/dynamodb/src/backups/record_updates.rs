@@ -4,7 +4,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, StoredRecord, Txn, View};
 
 use crate::model::{
-    BackupState, ExportImportJob, ExportOrImport, NewTableDataSource, TableBackupRecord,
+    BackupState, ExportImportRecord, ExportOrImport, NewTableDataSource, TableBackupRecord,
     TableRecord,
 };
 use crate::routing::{PartitionCallError, PartitionClient};
@@ -62,7 +62,7 @@ pub(crate) async fn close(
 /// long as that record keeps the revision that it had before this call.
 pub(crate) fn is_read(view: &View, id: &str) -> Result<bool, CatalogError> {
     let restores = |table: &StoredRecord<TableRecord>| matches!(&table.record.filling, Some(NewTableDataSource::Restore { from, .. }) if from.backup == id);
-    let exports = |StoredRecord { record, .. }: &StoredRecord<ExportImportJob>| {
+    let exports = |StoredRecord { record, .. }: &StoredRecord<ExportImportRecord>| {
         record.ended.is_none()
             && matches!(&record.way, ExportOrImport::Export(export) if export.of.backup == id)
     };

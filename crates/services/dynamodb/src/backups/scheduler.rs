@@ -21,11 +21,11 @@ use quorate_control::{
 
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
-use crate::backups::{archiver, export_import, index_bulk_load, restore};
+use crate::backups::{archiver, export_import, new_gsi_backfill, restore};
 use crate::messages::FILLS;
 use crate::model::{
-    BackupState, ExportImportJob, ExportOrImport, IndexNumber, NewTableDataSource,
-    TableBackupOrigin, TableBackupRecord, TableRecord, TableStatus,
+    BackupState, ExportImportRecord, ExportOrImport, IndexNumber, NewTableDataSource,
+    TableBackupKind, TableBackupRecord, TableRecord, TableStatus,
 };
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -38,7 +38,7 @@ const RUNNING_MAX: usize = 4;
 const ANSWER_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum BackupJob {
+enum BackupJobKey {
     /// The job that archives the change log of a continuous backup, once that has a full copy of the items.
     Log(String),
     /// The job for a backup that still captures its table's changes. It does all work except archiving the change log, such as a
@@ -59,7 +59,7 @@ struct RunningBackupJob {
     _stop: DropGuard,
 }
 
-impl BackupJob {
+impl BackupJobKey {
     /// Starts a job's next step. Jobs compress and decompress files, so each has a thread of its own: the node's threads must
     /// stay free to renew leases.
     fn begin(self, site: Arc<BackupJobContext>) -> RunningBackupJob {
@@ -82,13 +82,13 @@ impl BackupJob {
     /// The name by which nodes identify this job, if it fills a table or an index.
     fn fill(&self) -> Option<String> {
         match self {
-            BackupJob::Restore(name) => Some(format!("restore/{name}")),
-            BackupJob::Import(id) => Some(format!("import/{id}")),
-            BackupJob::Index(name, index) => Some(format!("index/{name}/{}", index.0)),
-            BackupJob::Log(_)
-            | BackupJob::Backup(_)
-            | BackupJob::Removal(_)
-            | BackupJob::Export(_) => None,
+            BackupJobKey::Restore(name) => Some(format!("restore/{name}")),
+            BackupJobKey::Import(id) => Some(format!("import/{id}")),
+            BackupJobKey::Index(name, index) => Some(format!("index/{name}/{}", index.0)),
+            BackupJobKey::Log(_)
+            | BackupJobKey::Backup(_)
+            | BackupJobKey::Removal(_)
+            | BackupJobKey::Export(_) => None,
         }
     }
 
@@ -100,12 +100,14 @@ impl BackupJob {
         }
         std::fs::create_dir_all(&site.scratch)?;
         match self {
-            BackupJob::Log(id) | BackupJob::Backup(id) | BackupJob::Removal(id) => {
+            BackupJobKey::Log(id) | BackupJobKey::Backup(id) | BackupJobKey::Removal(id) => {
                 archiver::step(site, id).await
             }
-            BackupJob::Restore(name) => restore::restore(site, name).await,
-            BackupJob::Import(id) | BackupJob::Export(id) => export_import::step(site, id).await,
-            BackupJob::Index(name, index) => index_bulk_load::step(site, name, *index).await,
+            BackupJobKey::Restore(name) => restore::restore(site, name).await,
+            BackupJobKey::Import(id) | BackupJobKey::Export(id) => {
+                export_import::step(site, id).await
+            }
+            BackupJobKey::Index(name, index) => new_gsi_backfill::step(site, name, *index).await,
         }
     }
 }
@@ -130,11 +132,11 @@ async fn runs_elsewhere(site: &BackupJobContext, fill: &String) -> Result<bool, 
 struct BackupJobRecords {
     tables: DecodedTableCache<TableRecord>,
     backups: DecodedTableCache<TableBackupRecord>,
-    transfers: DecodedTableCache<ExportImportJob>,
+    transfers: DecodedTableCache<ExportImportRecord>,
 }
 
 impl BackupJobRecords {
-    fn due(&mut self, view: &View) -> Result<Vec<BackupJob>, CatalogError> {
+    fn due(&mut self, view: &View) -> Result<Vec<BackupJobKey>, CatalogError> {
         self.tables.refresh(view)?;
         self.backups.refresh(view)?;
         self.transfers.refresh(view)?;
@@ -155,31 +157,31 @@ impl BackupJobRecords {
             .filter(|stored| export_import::is_due(&stored.record, now));
         let indexes = self.tables.iter().flat_map(|table| {
             let placed = table.record.awaiting_seeds().filter(|i| i.backfilling);
-            placed.map(|index| BackupJob::Index(table.id.clone(), index.number))
+            placed.map(|index| BackupJobKey::Index(table.id.clone(), index.number))
         });
         Ok(backups
             .chain(indexes)
-            .chain(restores.map(|table| BackupJob::Restore(table.id.clone())))
+            .chain(restores.map(|table| BackupJobKey::Restore(table.id.clone())))
             .chain(transfers.map(|stored| match stored.record.way {
-                ExportOrImport::Import(_) => BackupJob::Import(stored.id.clone()),
-                ExportOrImport::Export(_) => BackupJob::Export(stored.id.clone()),
+                ExportOrImport::Import(_) => BackupJobKey::Import(stored.id.clone()),
+                ExportOrImport::Export(_) => BackupJobKey::Export(stored.id.clone()),
             }))
             .collect())
     }
 
-    fn of_backup(&self, backup: &TableBackupRecord, now: UnixMillis) -> Option<BackupJob> {
+    fn of_backup(&self, backup: &TableBackupRecord, now: UnixMillis) -> Option<BackupJobKey> {
         let stays = self
             .tables
             .get(&backup.table_name)
             .is_some_and(|table| table.record.status != TableStatus::Deleting);
         let goes_on = stays
-            && matches!(backup.kind, TableBackupOrigin::Continuous(_))
+            && matches!(backup.kind, TableBackupKind::Continuous(_))
             && !backup.chain.bases.is_empty();
         match backup.state {
-            BackupState::Open if goes_on => Some(BackupJob::Log(backup.id())),
-            BackupState::Open => Some(BackupJob::Backup(backup.id())),
+            BackupState::Open if goes_on => Some(BackupJobKey::Log(backup.id())),
+            BackupState::Open => Some(BackupJobKey::Backup(backup.id())),
             BackupState::Whole if backup.expires_at().is_none_or(|at| at > now) => None,
-            BackupState::Whole | BackupState::Deleting => Some(BackupJob::Removal(backup.id())),
+            BackupState::Whole | BackupState::Deleting => Some(BackupJobKey::Removal(backup.id())),
         }
     }
 }
@@ -201,7 +203,7 @@ pub fn run_backups(voter: Arc<CatalogReplica>, site: BackupJobContext) -> BoxedF
             wakeup.mark_unchanged();
             let leads = voter.sessions().is_ok();
             if !leads {
-                steps.retain(|job: &BackupJob, step: &mut RunningBackupJob| {
+                steps.retain(|job: &BackupJobKey, step: &mut RunningBackupJob| {
                     job.fill().is_some() && !step.task.is_finished()
                 });
             }
@@ -226,8 +228,8 @@ pub fn run_backups(voter: Arc<CatalogReplica>, site: BackupJobContext) -> BoxedF
 /// Cancels the jobs that are no longer due, and starts due ones, the longest-waiting first.
 fn begin_steps(
     site: &Arc<BackupJobContext>,
-    mut due: Vec<BackupJob>,
-    steps: &mut BTreeMap<BackupJob, RunningBackupJob>,
+    mut due: Vec<BackupJobKey>,
+    steps: &mut BTreeMap<BackupJobKey, RunningBackupJob>,
 ) {
     steps.retain(|job, _| due.contains(job));
     due.retain(|job| {

@@ -74,7 +74,7 @@ impl<'a> NewTableLoader<'a> {
         bulk_load::seed(
             site,
             &table,
-            bulk_load::BulkLoadTarget::Table,
+            bulk_load::BulkLoadKind::Table,
             partitions,
             seeds,
         )

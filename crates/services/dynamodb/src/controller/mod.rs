@@ -11,4 +11,4 @@ mod tables;
 pub use placement::{ReplicaPlacer, partition_count};
 pub use reconcile::{ControllerConfig, TableController};
 pub use replica_replacement::{NodeLiveness, ObservedNode, ObservedNodes, decide_move};
-pub use tables::{PlannedTableChanges, TableCatalogChange, decide_table};
+pub use tables::{TableControllerAction, TableControllerPlan, decide_table};

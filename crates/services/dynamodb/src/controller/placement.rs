@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use quorate_base::{NodeId, ZoneName};
 
-use crate::model::{DataFolderId, PartitionRecord, ThroughputSettings};
+use crate::model::{DataFolderId, PartitionRecord, TableOrIndexThroughput};
 
 /// The most replicas of a partition.
 const REPLICAS_MAX: usize = 3;
@@ -20,7 +20,7 @@ const PARTITIONS_MAX: u64 = 128;
 
 /// How many partitions a table or an index with this throughput begins with.
 #[must_use]
-pub fn partition_count(throughput: &ThroughputSettings) -> u32 {
+pub fn partition_count(throughput: &TableOrIndexThroughput) -> u32 {
     let warm = (
         throughput.warm_read.unwrap_or(0),
         throughput.warm_write.unwrap_or(0),
@@ -150,12 +150,12 @@ mod tests {
     #[test]
     fn partitions_follow_the_throughput() {
         let of = |read, write, warm_read, warm_write| {
-            partition_count(&ThroughputSettings {
+            partition_count(&TableOrIndexThroughput {
                 read,
                 write,
                 warm_read,
                 warm_write,
-                ..ThroughputSettings::default()
+                ..TableOrIndexThroughput::default()
             })
         };
         assert_eq!(of(0, 0, None, None), 1);

@@ -15,7 +15,7 @@ use crate::controller::replica_replacement::{
 };
 use crate::controller::tables::decide_table;
 use crate::model::{
-    DataFolderId, NodeDataFolderRecord, PartitionRecord, TableNumberCounters, TableRecord,
+    DataFolderId, NodeFolderAndFeatures, PartitionRecord, TableNumberCounters, TableRecord,
     TtlStatus, is_deleted,
 };
 
@@ -40,7 +40,7 @@ pub struct TableController {
     config: ControllerConfig,
     tables: DecodedTableCache<TableRecord>,
     partitions: DecodedTableCache<PartitionRecord>,
-    homes: DecodedTableCache<NodeDataFolderRecord>,
+    homes: DecodedTableCache<NodeFolderAndFeatures>,
     /// The nodes' liveness at the controller's last poll, if that found no work. Polls are then skipped until something changes.
     /// None after a poll that made a change.
     settled: Option<ObservedNodes>,

@@ -19,7 +19,7 @@ use quorate_control::{StoredRecord, Txn};
 use crate::controller::placement::{ReplicaPlacer, partition_count};
 use crate::model::{
     GlobalSecondaryIndexSpec, HashRange, IndexNumber, IndexStatus, PartitionRecord, PartitionState,
-    TableNumberCounters, TableRecord, TableStatus, ThroughputSettings, TtlStatus, deleted_id,
+    TableNumberCounters, TableOrIndexThroughput, TableRecord, TableStatus, TtlStatus, deleted_id,
     is_deleted,
 };
 
@@ -29,7 +29,7 @@ const TTL_SWITCH_MS: u64 = 1_000;
 
 /// One change that the DynamoDB table controller makes to the catalog.
 #[derive(Debug, Clone, PartialEq)]
-pub enum TableCatalogChange {
+pub enum TableControllerAction {
     /// Replaces the table's catalog record with the given record.
     Replace(Box<TableRecord>),
     /// The table is deleted, but this table record and these partitions stay, so that its streams remain readable.
@@ -44,12 +44,12 @@ pub enum TableCatalogChange {
 
 /// The catalog changes that the controller has decided on for one DynamoDB table. They are committed atomically.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct PlannedTableChanges {
+pub struct TableControllerPlan {
     /// The catalog changes for the table; empty when there is nothing to do.
-    pub changes: Vec<TableCatalogChange>,
+    pub changes: Vec<TableControllerAction>,
 }
 
-impl PlannedTableChanges {
+impl TableControllerPlan {
     /// Whether the decision changes nothing in the catalog.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -60,7 +60,7 @@ impl PlannedTableChanges {
     #[must_use]
     pub fn places(&self) -> bool {
         let mut changes = self.changes.iter();
-        changes.any(|change| matches!(change, TableCatalogChange::Place(_)))
+        changes.any(|change| matches!(change, TableControllerAction::Place(_)))
     }
 
     /// Builds the catalog transaction for the decided changes. It commits only if the table, its partitions and the id counter are
@@ -76,15 +76,15 @@ impl PlannedTableChanges {
         let mut held = false;
         for change in &self.changes {
             txn = match change {
-                TableCatalogChange::Replace(record) => {
+                TableControllerAction::Replace(record) => {
                     held = true;
                     txn.replace(table, record)
                 }
-                TableCatalogChange::Remove => {
+                TableControllerAction::Remove => {
                     held = true;
                     txn.remove(table)
                 }
-                TableCatalogChange::KeepStreams(record, partitions) => {
+                TableControllerAction::KeepStreams(record, partitions) => {
                     held = true;
                     let id = deleted_id(&table.id, record.number);
                     let txn = txn.remove(table).insert(&id, record.as_ref());
@@ -94,10 +94,10 @@ impl PlannedTableChanges {
                         txn.replace(partition, &moved)
                     })
                 }
-                TableCatalogChange::Place(partition) => {
+                TableControllerAction::Place(partition) => {
                     txn.insert(&numbers.next_partition().record_id(), partition)
                 }
-                TableCatalogChange::RemovePartition(partition) => txn.remove(partition),
+                TableControllerAction::RemovePartition(partition) => txn.remove(partition),
             };
         }
         if !held {
@@ -119,7 +119,7 @@ pub fn decide_table(
     partitions: &[StoredRecord<PartitionRecord>],
     placement: &ReplicaPlacer,
     now: UnixMillis,
-) -> PlannedTableChanges {
+) -> TableControllerPlan {
     let mut step = TablePlanner {
         table,
         partitions,
@@ -134,9 +134,9 @@ pub fn decide_table(
     }
     if step.record != table.record {
         let record = Box::new(step.record);
-        step.changes.push(TableCatalogChange::Replace(record));
+        step.changes.push(TableControllerAction::Replace(record));
     }
-    PlannedTableChanges {
+    TableControllerPlan {
         changes: step.changes,
     }
 }
@@ -146,7 +146,7 @@ struct TablePlanner<'a> {
     table: &'a StoredRecord<TableRecord>,
     partitions: &'a [StoredRecord<PartitionRecord>],
     placement: ReplicaPlacer,
-    changes: Vec<TableCatalogChange>,
+    changes: Vec<TableControllerAction>,
     record: TableRecord,
 }
 
@@ -168,11 +168,11 @@ impl TablePlanner<'_> {
             return;
         }
         if self.partitions.is_empty() {
-            self.changes.push(TableCatalogChange::Remove);
+            self.changes.push(TableControllerAction::Remove);
         }
         let all = self.partitions.iter().cloned();
         self.changes
-            .extend(all.map(TableCatalogChange::RemovePartition));
+            .extend(all.map(TableControllerAction::RemovePartition));
     }
 
     /// Keeps a deleted table's partitions until its streams expire, so that lagging stream readers still get the last changes.
@@ -182,11 +182,11 @@ impl TablePlanner<'_> {
             all.partition(|p| p.record.index == IndexNumber::TABLE);
         let record = Box::new(self.record.for_streams(now));
         self.changes
-            .push(TableCatalogChange::KeepStreams(record, own));
+            .push(TableControllerAction::KeepStreams(record, own));
         self.changes.extend(
             of_indexes
                 .into_iter()
-                .map(TableCatalogChange::RemovePartition),
+                .map(TableControllerAction::RemovePartition),
         );
     }
 
@@ -256,7 +256,7 @@ impl TablePlanner<'_> {
         let partitions = of_index(self.partitions, index.number).cloned();
         let before = self.changes.len();
         self.changes
-            .extend(partitions.map(TableCatalogChange::RemovePartition));
+            .extend(partitions.map(TableControllerAction::RemovePartition));
         self.changes.len() > before
     }
 
@@ -265,7 +265,7 @@ impl TablePlanner<'_> {
     }
 
     /// Whether all partitions of the table or index are serving. If it has no partitions yet, this places new ones on nodes.
-    fn serves_or_place(&mut self, index: IndexNumber, throughput: &ThroughputSettings) -> bool {
+    fn serves_or_place(&mut self, index: IndexNumber, throughput: &TableOrIndexThroughput) -> bool {
         if self.has_partitions(index) {
             let mut all = of_index(self.partitions, index);
             return all.all(|p| p.record.state != PartitionState::Creating);
@@ -275,7 +275,7 @@ impl TablePlanner<'_> {
                 break;
             };
             self.changes
-                .push(TableCatalogChange::Place(PartitionRecord {
+                .push(TableControllerAction::Place(PartitionRecord {
                     table_name: self.table.id.clone(),
                     table: self.table.record.number,
                     index,

@@ -7,14 +7,14 @@ use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Catalog, CrossRegionCaller, StoredRecord};
 use quorate_dynamo_global::{
     OutboundReplicationProgress, PartitionRouter, PeerRegionReply, ReplicationError,
-    ReplicationRequest, ReplicationSyncParameters, table_progress,
+    ReplicationProgressPrerequisites, ReplicationRequest, table_progress,
 };
 use quorate_dynamo_store::{HybridTime, PartitionId, RegionalReplicaId};
 
-use crate::global_tables::messages::{ASK, GlobalReplicaAddress};
-use crate::messages::{PartitionOp, PartitionResponse};
-use crate::model::{GlobalTableState, IndexNumber, TableRecord};
-use crate::routing::{PartitionAddress, PartitionClient, TableRoute};
+use crate::global_tables::messages::{ASK, CrossRegionMessageHeader};
+use crate::messages::{PartitionResponse, PartitionRpcOperation};
+use crate::model::{GlobalTableMembersAndSettings, IndexNumber, TableRecord};
+use crate::routing::{PartitionClient, PartitionRequestTarget, TableRoute};
 
 /// A node's dependencies for global tables.
 pub struct GlobalTableContext {
@@ -30,15 +30,15 @@ pub(super) fn no_member() -> ReplicationError {
     ReplicationError::unavailable("the table is not a replica of that global table")
 }
 
-impl GlobalTableState {
+impl GlobalTableMembersAndSettings {
     pub(super) fn address(
         &self,
         to: RegionalReplicaId,
-    ) -> Result<(&RegionName, GlobalReplicaAddress), ReplicationError> {
+    ) -> Result<(&RegionName, CrossRegionMessageHeader), ReplicationError> {
         let (region, table) = self.place_of(to).ok_or_else(no_member)?;
         Ok((
             region,
-            GlobalReplicaAddress {
+            CrossRegionMessageHeader {
                 from: self.group.own,
                 to,
                 table,
@@ -86,7 +86,7 @@ impl GlobalTableContext {
         &self,
         name: &str,
         member: RegionalReplicaId,
-        change: impl Fn(&mut GlobalTableState),
+        change: impl Fn(&mut GlobalTableMembersAndSettings),
     ) -> Result<StoredRecord<TableRecord>, ReplicationError> {
         let changed = self.catalog.update(name, |table: &mut TableRecord| {
             let before = table.clone();
@@ -114,7 +114,7 @@ impl GlobalTableContext {
         let plan = record.global_as(member).ok_or_else(no_member)?.group.plan();
         table_progress(
             &table,
-            &ReplicationSyncParameters {
+            &ReplicationProgressPrerequisites {
                 revision: revision.0,
                 plan,
                 clock,
@@ -134,9 +134,13 @@ impl RoutedTableClient<'_> {
     async fn call(
         &self,
         position: u64,
-        op: PartitionOp,
+        op: PartitionRpcOperation,
     ) -> Result<PartitionResponse, ReplicationError> {
-        let to = PartitionAddress::within(&self.route.table.id, &self.route.table.record, position);
+        let to = PartitionRequestTarget::within(
+            &self.route.table.id,
+            &self.route.table.record,
+            position,
+        );
         self.calls
             .send_idempotent(&to, op)
             .await
@@ -158,7 +162,7 @@ impl PartitionRouter for RoutedTableClient<'_> {
         ask: ReplicationRequest,
     ) -> Result<PeerRegionReply, ReplicationError> {
         match self
-            .call(position, PartitionOp::Peer(from, Box::new(ask)))
+            .call(position, PartitionRpcOperation::Peer(from, Box::new(ask)))
             .await?
         {
             PartitionResponse::Replied(reply) => Ok(*reply),
@@ -169,10 +173,13 @@ impl PartitionRouter for RoutedTableClient<'_> {
     async fn standing_at(
         &self,
         position: u64,
-        word: &ReplicationSyncParameters,
+        word: &ReplicationProgressPrerequisites,
     ) -> Result<(OutboundReplicationProgress, u64), ReplicationError> {
         match self
-            .call(position, PartitionOp::Standing(position, word.clone()))
+            .call(
+                position,
+                PartitionRpcOperation::Standing(position, word.clone()),
+            )
             .await?
         {
             PartitionResponse::Standing(standing, last) => Ok((standing, last)),

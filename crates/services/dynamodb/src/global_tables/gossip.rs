@@ -10,14 +10,14 @@ use tokio_util::task::AbortOnDropHandle;
 use quorate_base::BoxedFuture;
 use quorate_control::{CatalogReplica, DecodedTableCache, RegionLinkError, key_of, next_tick};
 use quorate_dynamo_global::{
-    GossipIo, GossipPollResult, GossipState, OutboundReplicationProgress, RegionalReplicas,
-    ReplicaLifecycle, ReplicationError, TableMembership,
+    GossipIo, GossipPollResult, OutboundReplicationProgress, RegionalReplicas, ReplicaLifecycle,
+    ReplicationError, TableMembership, TombstonePurgeGossipState,
 };
 use quorate_dynamo_store::{HybridTime, RegionalReplicaId};
 
 use crate::global_tables::context::{GlobalTableContext, no_member};
-use crate::global_tables::messages::{GossipResponse, RecordAsJson, VISIT};
-use crate::model::{GlobalTableState, TableRecord};
+use crate::global_tables::messages::{GlobalTableGossipResponse, JsonEncodedCatalogRecord, VISIT};
+use crate::model::{GlobalTableMembersAndSettings, TableRecord};
 
 /// The longest interval between checks of the catalog's leadership.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -77,7 +77,7 @@ struct GlobalTableGossiper {
 
 impl GlobalTableGossiper {
     async fn run(self) {
-        let mut rounds = GossipState::default();
+        let mut rounds = TombstonePurgeGossipState::default();
         let mut last = Ok(());
         let mut wakeup = self.region.catalog.view().subscribe();
         loop {
@@ -96,7 +96,7 @@ impl GlobalTableGossiper {
         }
     }
 
-    fn known(&self) -> Result<GlobalTableState, ReplicationError> {
+    fn known(&self) -> Result<GlobalTableMembersAndSettings, ReplicationError> {
         self.region
             .table(&self.name)?
             .route
@@ -133,10 +133,10 @@ impl GossipIo for GlobalTableGossiper {
             .global_as(self.own)
             .ok_or_else(no_member)?
             .address(peer)?;
-        let visited: Result<GossipResponse, ReplicationError> = match self
+        let visited: Result<GlobalTableGossipResponse, ReplicationError> = match self
             .region
             .links
-            .call(region, VISIT, &(address, RecordAsJson(table)))
+            .call(region, VISIT, &(address, JsonEncodedCatalogRecord(table)))
             .await
         {
             Err(RegionLinkError::GivenUp(_)) => {
@@ -146,7 +146,7 @@ impl GossipIo for GlobalTableGossiper {
             }
             called => called.map_err(ReplicationError::unavailable)?,
         };
-        let Some((RecordAsJson(reported), standing)) = visited? else {
+        let Some((JsonEncodedCatalogRecord(reported), standing)) = visited? else {
             return Ok(GossipPollResult::Absent);
         };
         self.region

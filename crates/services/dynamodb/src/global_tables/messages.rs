@@ -7,19 +7,19 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use quorate_dynamo_global::OutboundReplicationProgress;
 use quorate_dynamo_store::RegionalReplicaId;
 
-use crate::model::{GlobalTableState, TableRecord};
+use crate::model::{GlobalTableMembersAndSettings, TableRecord};
 
 /// The RPC that asks another region for its facts about a table name, before a global table's replica is added or deleted there.
-/// Returns [`RemoteTablePrecheck`].
+/// Returns [`RemoteReplicaUpdateFacts`].
 pub(crate) const POLL: &str = "dynamodb.global.look";
-/// The gossip RPC: takes a [`GossipRequest`], and returns [`GossipResponse`].
+/// The gossip RPC: takes a [`GlobalTableGossipRequest`], and returns [`GlobalTableGossipResponse`].
 pub(super) const VISIT: &str = "dynamodb.global.visit";
-/// The RPC to a table's replica in another region: takes an [`GlobalReplicaAddress`] and an `Ask`, and returns a `Reply`.
+/// The RPC to a table's replica in another region: takes an [`CrossRegionMessageHeader`] and an `Ask`, and returns a `Reply`.
 pub(super) const ASK: &str = "dynamodb.global.ask";
 
 /// The facts that `UpdateTable` needs from a region before it adds or deletes a replica there.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct RemoteTablePrecheck {
+pub(crate) struct RemoteReplicaUpdateFacts {
     pub(crate) has_table: bool,
     pub(crate) is_protected: bool,
     /// The names of the regions to which the answering region has links.
@@ -27,7 +27,7 @@ pub(crate) struct RemoteTablePrecheck {
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct GlobalReplicaAddress {
+pub(super) struct CrossRegionMessageHeader {
     pub(super) from: RegionalReplicaId,
     pub(super) to: RegionalReplicaId,
     /// The name of the global table's replica in the receiving region.
@@ -35,18 +35,21 @@ pub(super) struct GlobalReplicaAddress {
 }
 
 /// A gossip request: the receiver's address, and the sender's table record.
-pub(super) type GossipRequest = (GlobalReplicaAddress, RecordAsJson<TableRecord>);
+pub(super) type GlobalTableGossipRequest = (
+    CrossRegionMessageHeader,
+    JsonEncodedCatalogRecord<TableRecord>,
+);
 /// The reply to a gossip request: the receiver's global table state, and its replication progress if known. None if the receiving
 /// region does not have the addressed replica.
-pub(super) type GossipResponse = Option<(
-    RecordAsJson<GlobalTableState>,
+pub(super) type GlobalTableGossipResponse = Option<(
+    JsonEncodedCatalogRecord<GlobalTableMembersAndSettings>,
     Option<OutboundReplicationProgress>,
 )>;
 
 /// Sends a catalog record as JSON. Records omit empty fields, which the RPC encoding does not support.
-pub(super) struct RecordAsJson<T>(pub(super) T);
+pub(super) struct JsonEncodedCatalogRecord<T>(pub(super) T);
 
-impl<T: Serialize> Serialize for RecordAsJson<T> {
+impl<T: Serialize> Serialize for JsonEncodedCatalogRecord<T> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         serde_json::to_string(&self.0)
             .map_err(S::Error::custom)?
@@ -54,10 +57,10 @@ impl<T: Serialize> Serialize for RecordAsJson<T> {
     }
 }
 
-impl<'de, T: DeserializeOwned> Deserialize<'de> for RecordAsJson<T> {
+impl<'de, T: DeserializeOwned> Deserialize<'de> for JsonEncodedCatalogRecord<T> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         serde_json::from_str(&String::deserialize(from)?)
-            .map(RecordAsJson)
+            .map(JsonEncodedCatalogRecord)
             .map_err(D::Error::custom)
     }
 }

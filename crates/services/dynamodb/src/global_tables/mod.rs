@@ -9,4 +9,4 @@ mod rpc_handlers;
 
 pub use context::GlobalTableContext;
 pub use gossip::run_gossip;
-pub(crate) use messages::{POLL, RemoteTablePrecheck};
+pub(crate) use messages::{POLL, RemoteReplicaUpdateFacts};

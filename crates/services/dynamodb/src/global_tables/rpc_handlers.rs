@@ -11,8 +11,8 @@ use quorate_region::transport::RpcRouter;
 
 use crate::global_tables::context::{GlobalTableContext, no_member};
 use crate::global_tables::messages::{
-    ASK, GlobalReplicaAddress, GossipRequest, GossipResponse, POLL, RecordAsJson,
-    RemoteTablePrecheck, VISIT,
+    ASK, CrossRegionMessageHeader, GlobalTableGossipRequest, GlobalTableGossipResponse,
+    JsonEncodedCatalogRecord, POLL, RemoteReplicaUpdateFacts, VISIT,
 };
 use crate::model::{TableNumberCounters, TableRecord};
 
@@ -36,13 +36,13 @@ impl GlobalTableContext {
     async fn inspect(
         self: Arc<Self>,
         name: String,
-    ) -> Result<RemoteTablePrecheck, ReplicationError> {
+    ) -> Result<RemoteReplicaUpdateFacts, ReplicationError> {
         let table = self
             .catalog
             .read::<TableRecord>(&name)
             .await
             .map_err(ReplicationError::unavailable)?;
-        Ok(RemoteTablePrecheck {
+        Ok(RemoteReplicaUpdateFacts {
             has_table: table.is_some(),
             is_protected: table.is_some_and(|table| table.record.deletion_protection),
             neighbours: self
@@ -55,7 +55,7 @@ impl GlobalTableContext {
     async fn answer(
         self: Arc<Self>,
         from: RegionName,
-        address: GlobalReplicaAddress,
+        address: CrossRegionMessageHeader,
         ask: ReplicationRequest,
     ) -> Result<PeerRegionReply, ReplicationError> {
         let table = self.table(&address.table)?;
@@ -73,8 +73,8 @@ impl GlobalTableContext {
 
     async fn receive(
         self: Arc<Self>,
-        (address, RecordAsJson(visitor)): GossipRequest,
-    ) -> Result<GossipResponse, ReplicationError> {
+        (address, JsonEncodedCatalogRecord(visitor)): GlobalTableGossipRequest,
+    ) -> Result<GlobalTableGossipResponse, ReplicationError> {
         let reported = visitor.global.as_ref().ok_or_else(no_member)?;
         if !retry(|| self.has_or_creates(&address, &visitor))
             .await
@@ -105,13 +105,16 @@ impl GlobalTableContext {
         let standing = standing.inspect_err(
             |error| tracing::debug!(table = own.id, %error, "the state of a global table's replica could not be fetched"),
         );
-        Ok(Some((RecordAsJson(global.clone()), standing.ok())))
+        Ok(Some((
+            JsonEncodedCatalogRecord(global.clone()),
+            standing.ok(),
+        )))
     }
 
     /// Creates the local replica of a global table if that is due. Returns whether a table of that name exists afterwards.
     async fn has_or_creates(
         &self,
-        address: &GlobalReplicaAddress,
+        address: &CrossRegionMessageHeader,
         visitor: &TableRecord,
     ) -> Result<bool, CatalogError> {
         if self

@@ -20,16 +20,16 @@ const WAITING_MAX: usize = 64;
 
 /// The bulk loads in progress on this node, by partition.
 #[derive(Default)]
-pub(super) struct IncomingBulkLoads(Mutex<BTreeMap<PartitionNumber, BulkLoadChannel>>);
+pub(super) struct IncomingBulkLoads(Mutex<BTreeMap<PartitionNumber, IncomingBulkLoad>>);
 
-struct BulkLoadChannel {
+struct IncomingBulkLoad {
     parts: mpsc::Sender<BulkLoadBatch>,
     planted: oneshot::Receiver<Result<(), String>>,
     heard_at: Instant,
 }
 
 impl IncomingBulkLoads {
-    fn inlets(&self) -> MutexGuard<'_, BTreeMap<PartitionNumber, BulkLoadChannel>> {
+    fn inlets(&self) -> MutexGuard<'_, BTreeMap<PartitionNumber, IncomingBulkLoad>> {
         self.0.lock().expect("no holder panics")
     }
 
@@ -70,7 +70,7 @@ impl PartitionHost {
     ) -> Result<(), String> {
         let (parts, mut waiting) = mpsc::channel(WAITING_MAX);
         let (sender, planted) = oneshot::channel();
-        let inlet = BulkLoadChannel {
+        let inlet = IncomingBulkLoad {
             parts,
             planted,
             heard_at: Instant::now(),

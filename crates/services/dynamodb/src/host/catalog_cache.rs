@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
-use quorate_consensus::VoterContact;
+use quorate_consensus::VoterNodeAddress;
 use quorate_control::{Catalog, CatalogError, DecodedTableCache, NodeRecord, StoredRecord};
 
-use crate::model::{NodeDataFolderRecord, PartitionNumber, PartitionRecord, TableRecord};
+use crate::model::{NodeFolderAndFeatures, PartitionNumber, PartitionRecord, TableRecord};
 
 /// The newest format of items that this version reads.
 pub(crate) const ITEMS_FORMAT: u32 = 4;
@@ -25,7 +25,7 @@ pub(crate) struct CatalogCache {
     pub(crate) tables: DecodedTableCache<TableRecord>,
     pub(crate) partitions: DecodedTableCache<PartitionRecord>,
     nodes: DecodedTableCache<NodeRecord>,
-    homes: DecodedTableCache<NodeDataFolderRecord>,
+    homes: DecodedTableCache<NodeFolderAndFeatures>,
     /// Whether the last reconcile pass left work undone.
     pub(crate) incomplete: bool,
     /// Whether records have changed since the last pass over all partitions.
@@ -110,12 +110,12 @@ impl CatalogCache {
     }
 
     /// The Raft voter identities of these nodes. Nodes that have never registered are left out.
-    pub(crate) fn voters(&self, nodes: &[NodeId]) -> Vec<VoterContact> {
+    pub(crate) fn voters(&self, nodes: &[NodeId]) -> Vec<VoterNodeAddress> {
         nodes
             .iter()
             .filter_map(|node| {
                 let stored = self.nodes.get(node.as_str())?;
-                Some(VoterContact {
+                Some(VoterNodeAddress {
                     node: node.clone(),
                     address: stored.record.address,
                 })

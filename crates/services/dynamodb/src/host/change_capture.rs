@@ -7,10 +7,11 @@ use futures_util::future::join_all;
 
 use quorate_base::UnixMillis;
 use quorate_dynamo_store::{
-    ChangeConsumers, ChangeSequence, Partition, PartitionEffect, ReadError, StoreError, WriteOp,
+    ChangeConsumers, ChangeSequence, LoggedPartitionChange, Partition, ReadError, StoreError,
+    WriteOp,
 };
 
-use crate::host::proposals::ProposalOutcome;
+use crate::host::proposal_outcomes::ProposalOutcome;
 use crate::host::replica::PartitionReplica;
 use crate::messages::{
     ChangeLogRequest, PartitionResponse, ReadConsistency, ReplicaRequestError, ShardPage,
@@ -53,7 +54,7 @@ impl PartitionReplica {
                     .map(PartitionResponse::Changes)
             }
             ChangeLogRequest::Release(tap, before) => {
-                self.carry_out(&PartitionEffect::Release {
+                self.carry_out(&LoggedPartitionChange::Release {
                     taps: vec![(tap, before)],
                 })
                 .await?;
@@ -76,13 +77,13 @@ impl PartitionReplica {
         clock_ms: u64,
     ) -> Result<(), ReplicaRequestError> {
         let clock_ms = clock_ms.max(UnixMillis::now().0);
-        self.carry_out(&PartitionEffect::SetTaps { taps, clock_ms })
+        self.carry_out(&LoggedPartitionChange::SetTaps { taps, clock_ms })
             .await
     }
 
     pub(super) async fn carry_out(
         &self,
-        effect: &PartitionEffect,
+        effect: &LoggedPartitionChange,
     ) -> Result<(), ReplicaRequestError> {
         match self.command(effect).await? {
             ProposalOutcome::Done => Ok(()),
@@ -115,11 +116,11 @@ pub(super) fn upkeep(
     partition: &Partition,
     table: &TableChangeConsumers,
     retention: Duration,
-) -> Result<Option<PartitionEffect>, StoreError> {
+) -> Result<Option<LoggedPartitionChange>, StoreError> {
     let log = partition.change_log();
     let now_ms = UnixMillis::now().0;
     if log.taps.revision < table.revision() {
-        return Ok(Some(PartitionEffect::SetTaps {
+        return Ok(Some(LoggedPartitionChange::SetTaps {
             taps: table.for_partitions(),
             clock_ms: now_ms,
         }));
@@ -141,7 +142,7 @@ pub(super) fn upkeep(
             ));
         }
     }
-    Ok((log.has_waste() || !taps.is_empty()).then_some(PartitionEffect::Release { taps }))
+    Ok((log.has_waste() || !taps.is_empty()).then_some(LoggedPartitionChange::Release { taps }))
 }
 
 fn read_shard(partition: &Partition, request: &ShardReadRequest) -> Result<ShardPage, ReadError> {

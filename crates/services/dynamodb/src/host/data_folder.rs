@@ -14,7 +14,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use quorate_cipher::Cipher;
-use quorate_consensus::{GroupError, VoterContact};
+use quorate_consensus::{GroupError, VoterNodeAddress};
 
 use crate::model::DataFolderId;
 
@@ -71,7 +71,7 @@ pub fn missing_half(folder: &Path) -> Option<PathBuf> {
 pub fn force_sole_voter(
     folder: &Path,
     cipher: &Cipher,
-    own: &VoterContact,
+    own: &VoterNodeAddress,
 ) -> Result<(), GroupError> {
     quorate_consensus::force_single_voter(&log_folder(folder), cipher, own)
 }

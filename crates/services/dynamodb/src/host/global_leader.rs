@@ -13,22 +13,22 @@ use quorate_dynamo_global::{
     ReplicationRequest, SendProgressByPeer, StrongWriteOutcome,
 };
 use quorate_dynamo_store::{
-    GlobalReplicationConfig, GlobalTableEffect, HashRange, HashedItemKey, Partition,
-    PartitionEffect, RegionalReplicaId, WriteOp,
+    GlobalReplicationConfig, GlobalTableEffect, HashRange, HashedItemKey, LoggedPartitionChange,
+    Partition, RegionalReplicaId, WriteOp,
 };
 
 use crate::global_tables::GlobalTableContext;
-use crate::host::proposals::ProposalOutcome;
+use crate::host::proposal_outcomes::ProposalOutcome;
 use crate::host::replica::{PartitionReplica, unread};
 use crate::host::writes::wrote;
 use crate::messages::{
-    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRequestError, WriteRejection,
+    PartitionResponse, PartitionRpcOperation, ReadConsistency, ReplicaRequestError, WriteRejection,
 };
 use crate::model::{PartitionRecord, TableRecord, TableStatus};
 
 /// A replica's in-memory state for its global table.
 #[derive(Default)]
-pub(crate) struct GlobalReplicationProgress {
+pub(crate) struct GlobalReplicationTaskState {
     /// The name of the replica's table.
     table: OnceLock<String>,
     /// Whether a task is updating the partition's global table configuration. `sends` says whether one is replicating to other
@@ -39,25 +39,25 @@ pub(crate) struct GlobalReplicationProgress {
 }
 
 #[derive(Clone)]
-pub(super) struct GlobalReplicationLeader {
+pub(super) struct CrossRegionRequestHandler {
     pub(super) replica: Arc<PartitionReplica>,
     pub(super) region: Arc<GlobalTableContext>,
 }
 
 impl PartitionReplica {
-    /// Whether a request involves other regions of a global table, so that `GlobalReplicationLeader::answer` must handle it.
+    /// Whether a request involves other regions of a global table, so that `CrossRegionRequestHandler::answer` must handle it.
     pub(super) async fn is_cross_region(
         &self,
-        op: &PartitionOp,
+        op: &PartitionRpcOperation,
     ) -> Result<bool, ReplicaRequestError> {
         match op {
-            PartitionOp::Peer(..) | PartitionOp::Standing(..) => Ok(true),
+            PartitionRpcOperation::Peer(..) | PartitionRpcOperation::Standing(..) => Ok(true),
             // This check may race with the table's switch to multi-region strong consistency. A write that loses the race is
             // refused when its Raft log entry is applied.
-            PartitionOp::Write { .. } => Ok(self.partition.is_strong()),
-            PartitionOp::Get { freshness, .. }
-            | PartitionOp::Query { freshness, .. }
-            | PartitionOp::Scan { freshness, .. }
+            PartitionRpcOperation::Write { .. } => Ok(self.partition.is_strong()),
+            PartitionRpcOperation::Get { freshness, .. }
+            | PartitionRpcOperation::Query { freshness, .. }
+            | PartitionRpcOperation::Scan { freshness, .. }
                 if *freshness == ReadConsistency::Strong =>
             {
                 self.leader_term().await?;
@@ -68,30 +68,32 @@ impl PartitionReplica {
     }
 }
 
-impl GlobalReplicationLeader {
+impl CrossRegionRequestHandler {
     /// Handles a request to a global table's partition that involves other regions, such as their replication messages.
     pub(super) async fn answer(
         self,
-        op: PartitionOp,
+        op: PartitionRpcOperation,
     ) -> Result<PartitionResponse, ReplicaRequestError> {
         self.replica.leader_term().await?;
         let read = match op {
-            PartitionOp::Peer(from, ask) => {
+            PartitionRpcOperation::Peer(from, ask) => {
                 // Yield first: a batch is slow, and must not delay other requests on the same connection.
                 tokio::task::yield_now().await;
                 return Ok(PartitionResponse::Replied(Box::new(
                     protocol::answer(&self, from, *ask).await?,
                 )));
             }
-            PartitionOp::Standing(position, word) => {
+            PartitionRpcOperation::Standing(position, word) => {
                 let (standing, last) = protocol::partition_progress(&self, position, &word).await?;
                 return Ok(PartitionResponse::Standing(standing, last));
             }
-            PartitionOp::Write { write, images } => return self.write(&write, images).await,
-            PartitionOp::Get { ref key, .. } => {
+            PartitionRpcOperation::Write { write, images } => {
+                return self.write(&write, images).await;
+            }
+            PartitionRpcOperation::Get { ref key, .. } => {
                 Some(self.partition().key(key).map_err(unread)?.into())
             }
-            PartitionOp::Query { ref plan, .. } => {
+            PartitionRpcOperation::Query { ref plan, .. } => {
                 self.partition().position_of_query(plan).map(|at| {
                     HashRange {
                         first: at,
@@ -100,7 +102,7 @@ impl GlobalReplicationLeader {
                     .into()
                 })
             }
-            PartitionOp::Scan { ref plan, .. } => Some(plan.range.into()),
+            PartitionRpcOperation::Scan { ref plan, .. } => Some(plan.range.into()),
             _ => None,
         };
         if let Some(span) = read {
@@ -157,7 +159,7 @@ impl GlobalReplicationLeader {
 
     fn start(
         self,
-        flag: fn(&GlobalReplicationProgress) -> &AtomicBool,
+        flag: fn(&GlobalReplicationTaskState) -> &AtomicBool,
         wakeup: &Arc<Notify>,
         work: impl Future<Output = Result<(), ReplicationError>> + Send + 'static,
     ) {
@@ -194,7 +196,7 @@ impl GlobalReplicationLeader {
     }
 }
 
-impl PartitionLeaderHandle for GlobalReplicationLeader {
+impl PartitionLeaderHandle for CrossRegionRequestHandler {
     fn partition(&self) -> &Partition {
         &self.replica.partition
     }
@@ -237,7 +239,7 @@ impl PartitionLeaderHandle for GlobalReplicationLeader {
         effect: GlobalTableEffect,
         hold: Option<KeyLatch>,
     ) -> Result<bool, ReplicationError> {
-        let effect = PartitionEffect::Share(effect);
+        let effect = LoggedPartitionChange::Share(effect);
         let settled = match hold {
             Some(hold) => {
                 self.replica

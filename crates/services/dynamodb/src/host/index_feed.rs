@@ -10,14 +10,14 @@ use std::time::{Duration, Instant};
 
 use tokio::task::{JoinHandle, JoinSet};
 
-use quorate_dynamo_store::{GsiOutboxEntry, PartitionEffect};
+use quorate_dynamo_store::{GsiOutboxEntry, LoggedPartitionChange};
 
 use crate::host::leader_tasks::{LeaderTaskContext, LeaderTaskError};
-use crate::host::proposals::ProposalOutcome;
+use crate::host::proposal_outcomes::ProposalOutcome;
 use crate::host::replica::PartitionReplica;
-use crate::messages::{PartitionOp, ReplicaRequestError};
+use crate::messages::{PartitionRpcOperation, ReplicaRequestError};
 use crate::model::{IndexNumber, IndexStatus, PartitionNumber, PartitionRecord, TableRecord};
-use crate::routing::{PartitionAddress, PartitionCallError, PartitionClient, TableRoute};
+use crate::routing::{PartitionCallError, PartitionClient, PartitionRequestTarget, TableRoute};
 
 /// The most queued GSI updates that are read and sent at a time.
 const ENTRIES_MAX: usize = 500;
@@ -29,19 +29,19 @@ const TURN: Duration = Duration::from_secs(2);
 
 /// How far the queue of GSI updates has been sent to the existing GSIs, while the updates for a new GSI wait for its bulk load.
 #[derive(Debug, Clone, Default)]
-pub(super) struct IndexFeedProgress {
+pub(super) struct GsiBackfillFeedProgress {
     late: BTreeSet<IndexNumber>,
     upto: u64,
 }
 
-impl IndexFeedProgress {
+impl GsiBackfillFeedProgress {
     /// How far the replica has sent its queued updates to the GSIs that are not waiting for a bulk load. The position resets when
     /// the set of waiting GSIs changes. Otherwise a newly loaded GSI would discard the updates that it missed as duplicates.
-    fn of(replica: &PartitionReplica, table: &TableRecord) -> IndexFeedProgress {
+    fn of(replica: &PartitionReplica, table: &TableRecord) -> GsiBackfillFeedProgress {
         let late = table.unlogged_indexes().map(|index| index.number).collect();
         let known = replica.ahead.lock().expect("no holder panics");
         let upto = if known.late == late { known.upto } else { 0 };
-        IndexFeedProgress { late, upto }
+        GsiBackfillFeedProgress { late, upto }
     }
 
     fn is_late(&self, entry: &GsiOutboxEntry) -> bool {
@@ -53,7 +53,7 @@ impl IndexFeedProgress {
 pub(crate) fn is_due(replica: &PartitionReplica, table: &TableRecord) -> bool {
     replica.partition.outbox_len() > 0
         && (table.awaiting_seeds().next().is_none()
-            || IndexFeedProgress::of(replica, table).upto < replica.partition.outbox_last())
+            || GsiBackfillFeedProgress::of(replica, table).upto < replica.partition.outbox_last())
 }
 
 /// Sends queued updates to the GSIs, until the queue is empty or the time slice is over. Sending does not wait for the trim of
@@ -90,7 +90,7 @@ pub(crate) async fn drain(
             None if sent > trimmed => {
                 trimmed = sent;
                 let replica = replica.clone();
-                let effect = PartitionEffect::TrimOutbox { upto: sent };
+                let effect = LoggedPartitionChange::TrimOutbox { upto: sent };
                 trimming = Some(tokio::spawn(async move { replica.command(&effect).await }));
             }
             None => return Ok(true),
@@ -111,8 +111,8 @@ async fn send_ahead(
     reach: &LeaderTaskContext,
     replica: &Arc<PartitionReplica>,
     route: &TableRoute,
-) -> Result<IndexFeedProgress, LeaderTaskError> {
-    let mut ahead = IndexFeedProgress::of(replica, &route.table.record);
+) -> Result<GsiBackfillFeedProgress, LeaderTaskError> {
+    let mut ahead = GsiBackfillFeedProgress::of(replica, &route.table.record);
     let due = replica.partition.outbox_last();
     while !ahead.late.is_empty() && ahead.upto < due {
         let mut entries = next(replica, ahead.upto + 1)?;
@@ -220,13 +220,13 @@ async fn send(
     } else {
         replica.partition.fences()
     };
-    let op = PartitionOp::Index {
+    let op = PartitionRpcOperation::Index {
         fences,
         source,
         entries,
     };
     calls
-        .send_idempotent(&PartitionAddress::Partition(to), op)
+        .send_idempotent(&PartitionRequestTarget::Partition(to), op)
         .await?;
     replica.note_fenced(to, source.generation);
     Ok(())

@@ -14,12 +14,12 @@ use tokio::sync::Notify;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Catalog, CatalogError, StoredRecord};
-use quorate_dynamo_store::{ApplyOutcome, PartitionEffect, WriteOp};
+use quorate_dynamo_store::{ApplyOutcome, LoggedPartitionChange, WriteOp};
 
 use crate::global_tables::GlobalTableContext;
 use crate::host::catalog_cache::{CatalogCache, ReconcileScope};
-use crate::host::global_leader::GlobalReplicationLeader;
-use crate::host::load_tracking::HotPartitionLimits;
+use crate::host::global_leader::CrossRegionRequestHandler;
+use crate::host::load_tracking::PartitionSplitThresholds;
 use crate::host::replica::{CachedIndexSpecCheck, PartitionReplica};
 use crate::host::replicas::RunningReplicas;
 use crate::host::splits::SplitReason;
@@ -28,7 +28,7 @@ use crate::host::{change_capture, index_feed, replica_moves, splits, transaction
 use crate::messages::{PartitionResponse, ReplicaRequestError};
 use crate::model::partition_spec::{fed_indexes, ttl_attribute};
 use crate::model::{
-    GlobalSecondaryIndexSpec, IndexBackfillMethod, IndexNumber, PartitionNumber, PartitionRecord,
+    GlobalSecondaryIndexSpec, IndexBackfillState, IndexNumber, PartitionNumber, PartitionRecord,
     PartitionState, TableChangeConsumers, TableRecord,
 };
 use crate::routing::{PartitionCallError, PartitionClient};
@@ -94,7 +94,7 @@ pub(crate) struct LeaderTasks {
     wakeup: Arc<Notify>,
     /// The size at which a partition is split.
     split_bytes: u64,
-    split_heat: HotPartitionLimits,
+    split_heat: PartitionSplitThresholds,
     /// The time of each partition's last TTL sweep.
     expiry: HashMap<PartitionNumber, Instant>,
 }
@@ -104,7 +104,7 @@ impl LeaderTasks {
         reach: LeaderTaskContext,
         wakeup: Arc<Notify>,
         split_bytes: u64,
-        split_heat: HotPartitionLimits,
+        split_heat: PartitionSplitThresholds,
     ) -> LeaderTasks {
         LeaderTasks {
             reach,
@@ -148,7 +148,7 @@ impl LeaderTasks {
             if record.index == IndexNumber::TABLE {
                 let replica = replica.clone();
                 let region = self.reach.region.clone();
-                GlobalReplicationLeader { replica, region }.poll(table, &self.wakeup);
+                CrossRegionRequestHandler { replica, region }.poll(table, &self.wakeup);
             }
             if replica.busy.load(Ordering::Acquire) {
                 continue;
@@ -295,7 +295,7 @@ struct DueLeaderTasks {
     feeds: bool,
     expires: bool,
     locked: bool,
-    backfills: Vec<(IndexNumber, IndexBackfillMethod)>,
+    backfills: Vec<(IndexNumber, IndexBackfillState)>,
     splits: Option<SplitReason>,
 }
 
@@ -365,7 +365,7 @@ impl DueLeaderTasks {
             report_serving(&reach.catalog, replica).await?;
         }
         if self.describes {
-            let effect = PartitionEffect::SetIndexes {
+            let effect = LoggedPartitionChange::SetIndexes {
                 global_indexes: fed_indexes(&self.table),
                 ttl_attribute: ttl_attribute(&self.table),
             };
@@ -396,11 +396,11 @@ async fn backfill(
     reach: &LeaderTaskContext,
     replica: &Arc<PartitionReplica>,
     index: IndexNumber,
-    fill: IndexBackfillMethod,
+    fill: IndexBackfillState,
 ) -> Result<(), LeaderTaskError> {
-    let mut next = (fill != IndexBackfillMethod::Seeded).then_some(None);
+    let mut next = (fill != IndexBackfillState::Seeded).then_some(None);
     while let Some(after) = next {
-        let effect = PartitionEffect::Backfill {
+        let effect = LoggedPartitionChange::Backfill {
             index: index.0,
             after,
             limit: BACKFILL_ITEMS,

@@ -28,14 +28,14 @@ const SIDE_PERCENT_MIN: usize = 25;
 
 /// The request rates above which a partition is split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HotPartitionLimits {
+pub struct PartitionSplitThresholds {
     /// The read capacity units per second above which a partition is split.
     pub reads: u64,
     /// Write units a second.
     pub writes: u64,
 }
 
-impl HotPartitionLimits {
+impl PartitionSplitThresholds {
     /// Whether a partition is overloaded. As at AWS, the used fractions of the read limit and of the write limit are added.
     fn are_exceeded(self, reads: u64, writes: u64) -> bool {
         let reads = u128::from(reads);
@@ -126,7 +126,7 @@ impl ReplicaLoadTracker {
     }
 
     /// Closes the measurement window if it has elapsed, and updates the rates.
-    pub(crate) fn poll(&self, now: Instant, limits: HotPartitionLimits) {
+    pub(crate) fn poll(&self, now: Instant, limits: PartitionSplitThresholds) {
         let mut windows = self.windows.lock().expect("no holder panics");
         let elapsed = now.saturating_duration_since(windows.began);
         if elapsed < WINDOW {
@@ -211,7 +211,7 @@ pub(crate) fn decide_cut(positions: Vec<u64>, range: HashRange) -> HotSplitPoint
 mod tests {
     use super::*;
 
-    const LIMITS: HotPartitionLimits = HotPartitionLimits {
+    const LIMITS: PartitionSplitThresholds = PartitionSplitThresholds {
         reads: 300,
         writes: 100,
     };

@@ -9,6 +9,7 @@
 //!   log entry of the same term. That entry cannot be lost without the later one.
 //! - A leader evaluates nothing before it has applied all that earlier leaders had committed.
 
+mod abandoned_replicas;
 mod bulk_load;
 mod catalog_cache;
 mod change_capture;
@@ -18,22 +19,21 @@ mod index_feed;
 mod leader_tasks;
 mod load_tracking;
 mod partition_host;
-mod proposals;
+mod proposal_outcomes;
 mod replica;
 mod replica_moves;
-mod replica_removal;
 mod replica_start;
 mod replicas;
 #[doc(hidden)]
 pub mod simulation_replica;
 mod space_reclaim;
-mod split_leader;
+mod split_leader_choice;
 mod splits;
 mod state_machine;
 mod transactions;
 mod writes;
 
 pub use data_folder::{databases, force_sole_voter, missing_half};
-pub use load_tracking::HotPartitionLimits;
+pub use load_tracking::PartitionSplitThresholds;
 pub use partition_host::{PartitionHost, PartitionHostConfig, PartitionStorageOpenError};
 pub use state_machine::AppliedSplit;

@@ -13,27 +13,27 @@ use tokio_util::sync::CancellationToken;
 use quorate_archive::Archive;
 use quorate_base::BoxedFuture;
 use quorate_cipher::Cipher;
-use quorate_consensus::{GroupError, GroupId, MultiRaftHost, VoterContact, voter_id};
-use quorate_control::{Catalog, CatalogError, CrossRegionCaller, NodeExitCallback, Txn, next_tick};
-use quorate_dynamo_store::{PartitionId, PartitionStore, StoreError};
+use quorate_consensus::{GroupError, GroupId, MultiRaftHost, VoterNodeAddress, voter_id};
+use quorate_control::{Catalog, CatalogError, CrossRegionCaller, PeerExitObserver, Txn, next_tick};
+use quorate_dynamo_store::{NodePartitionStore, PartitionId, StoreError};
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
 use crate::backups::BackupJobContext;
 use crate::global_tables::GlobalTableContext;
 use crate::host::bulk_load::IncomingBulkLoads;
 use crate::host::catalog_cache::{CatalogCache, ITEMS_FORMAT, ReconcileScope};
-use crate::host::global_leader::GlobalReplicationLeader;
+use crate::host::global_leader::CrossRegionRequestHandler;
 use crate::host::leader_tasks::{LeaderTaskContext, LeaderTasks};
-use crate::host::load_tracking::HotPartitionLimits;
+use crate::host::load_tracking::PartitionSplitThresholds;
 use crate::host::replicas::RunningReplicas;
 use crate::host::state_machine::{AppliedSplit, StateMachineListeners};
-use crate::host::{data_folder, replica_removal};
+use crate::host::{abandoned_replicas, data_folder};
 use crate::messages::{
-    BulkLoadMessage, CENSUS, FILLS, NodeStatusRequest, PARTITION, PartitionOp, PartitionRequest,
-    PartitionResponse, ReplicaRequestError, ReplicaStatusEntry, SEED,
+    BulkLoadMessage, CENSUS, FILLS, NodeStatusRequest, PARTITION, PartitionReplicaStatus,
+    PartitionRequest, PartitionResponse, PartitionRpcOperation, ReplicaRequestError, SEED,
 };
 use crate::model::{
-    DataFolderId, NodeDataFolderRecord, PartitionNumber, PartitionRecord, ReplicaMembershipRole,
+    DataFolderId, NodeFolderAndFeatures, PartitionNumber, PartitionRecord, ReplicaStartMode,
     TableRecord,
 };
 use crate::routing::{PartitionClient, RoutingTable};
@@ -51,13 +51,13 @@ pub struct PartitionHostConfig {
     /// The cipher that encrypts the item store and the Raft logs on disk.
     pub cipher: Cipher,
     /// This node's identity and RPC address.
-    pub own: VoterContact,
+    pub own: VoterNodeAddress,
     /// The folder of the item store and the Raft log.
     pub folder: PathBuf,
     /// The size at which a partition is split.
     pub split_bytes: u64,
     /// The request rates at which a partition is split.
-    pub split_heat: HotPartitionLimits,
+    pub split_heat: PartitionSplitThresholds,
     /// An artificial lag for followers and GSIs, which makes eventual consistency visible.
     pub eventual_delay: Duration,
     /// How long streams keep their records.
@@ -87,7 +87,7 @@ pub struct PartitionHost {
     pub(crate) config: PartitionHostConfig,
     pub(crate) catalog: Catalog,
     pub(super) groups: Arc<MultiRaftHost>,
-    pub(super) store: PartitionStore,
+    pub(super) store: NodePartitionStore,
     pub(super) seeds: IncomingBulkLoads,
     /// The names of the jobs on this node that are loading a table or an index. Shared with `BackupJobContext::fills`.
     fills: watch::Sender<Vec<String>>,
@@ -114,7 +114,7 @@ impl PartitionHost {
     ) -> BoxedFuture<'static, Result<Arc<PartitionHost>, PartitionStorageOpenError>> {
         Box::pin(async move {
             let home = data_folder::open(&config.folder)?;
-            let store = PartitionStore::open_with(
+            let store = NodePartitionStore::open_with(
                 &data_folder::items_folder(&config.folder),
                 &config.cipher,
                 Default::default(),
@@ -161,7 +161,7 @@ impl PartitionHost {
     pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         self.groups.route(router);
         self.region.route(router);
-        crate::backups::cross_region::route(
+        crate::backups::cross_region_restore::route(
             &self.catalog,
             self.calls.clone(),
             &self.region.links,
@@ -205,7 +205,7 @@ impl PartitionHost {
             .replicas
             .get(question.partition)
             .ok_or(ReplicaRequestError::Elsewhere)?;
-        if matches!(question.op, PartitionOp::Load(_)) {
+        if matches!(question.op, PartitionRpcOperation::Load(_)) {
             let is_filled = Box::pin(self.is_being_filled(question.partition)).await;
             if !is_filled.map_err(|e| ReplicaRequestError::Unavailable(e.to_string()))? {
                 return Err(ReplicaRequestError::Invalid(String::from(
@@ -215,7 +215,8 @@ impl PartitionHost {
         }
         if replica.is_cross_region(&question.op).await? {
             let region = self.region.clone();
-            return Box::pin(GlobalReplicationLeader { replica, region }.answer(question.op)).await;
+            return Box::pin(CrossRegionRequestHandler { replica, region }.answer(question.op))
+                .await;
         }
         replica.answer(question.op).await
     }
@@ -264,14 +265,14 @@ impl PartitionHost {
     }
 
     /// The status of every replica on this node.
-    fn replica_statuses(&self) -> Vec<ReplicaStatusEntry> {
+    fn replica_statuses(&self) -> Vec<PartitionReplicaStatus> {
         let replicas = self.replicas.all();
         replicas.iter().map(|replica| replica.count()).collect()
     }
 
     /// The callback for when another node's process exits: the partitions that it led need new leaders.
     #[must_use]
-    pub fn on_end(host: &Arc<PartitionHost>) -> NodeExitCallback {
+    pub fn on_end(host: &Arc<PartitionHost>) -> PeerExitObserver {
         let groups = host.groups.clone();
         Arc::new(move |node| groups.peer_ended(voter_id(node)))
     }
@@ -346,14 +347,14 @@ impl PartitionHost {
     /// Registers this node's data folder id in the catalog, retrying until it succeeds.
     async fn register_home(self: Arc<Self>) {
         let node = self.config.own.node.as_str();
-        let record = NodeDataFolderRecord {
+        let record = NodeFolderAndFeatures {
             home: self.home,
             has_archive: self.config.has_archive,
             items_format: ITEMS_FORMAT,
             takes_seeds: true,
         };
         loop {
-            let reported = match self.catalog.read::<NodeDataFolderRecord>(node).await {
+            let reported = match self.catalog.read::<NodeFolderAndFeatures>(node).await {
                 Ok(Some(read)) if read.record == record => return,
                 Ok(_) => self.catalog.commit(Txn::new().put(node, &record)).await,
                 Err(e) => Err(e),
@@ -387,10 +388,7 @@ impl PartitionHost {
             };
             let record = &stored.record;
             let role = record.role_of(&self.config.own.node, self.home);
-            let runs = matches!(
-                role,
-                ReplicaMembershipRole::Founds | ReplicaMembershipRole::Joins
-            );
+            let runs = matches!(role, ReplicaStartMode::Founds | ReplicaStartMode::Joins);
             if !runs || self.replicas.get(number).is_some() {
                 continue;
             }
@@ -410,7 +408,7 @@ impl PartitionHost {
         if !unplaced.is_empty() {
             // A failed removal is retried at the next poll.
             known.incomplete = true;
-            replica_removal::remove_abandoned(self, &unplaced).await?;
+            abandoned_replicas::remove_abandoned(self, &unplaced).await?;
         }
         Ok(scope)
     }
@@ -454,7 +452,7 @@ impl PartitionHost {
 
 /// The partitions with items or a Raft log on this disk. After a crash, only one of the two may exist.
 fn leftovers(
-    store: &PartitionStore,
+    store: &NodePartitionStore,
     groups: &MultiRaftHost,
 ) -> Result<BTreeSet<PartitionNumber>, PartitionStorageOpenError> {
     let stored = store.partitions().into_iter();

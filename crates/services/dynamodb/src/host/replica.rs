@@ -12,17 +12,17 @@ use quorate_base::{NodeId, Revision, UnixMillis};
 use quorate_consensus::{GroupError, HostedGroupHandle, VoterId};
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{
-    GsiOutboxEntry, GsiSenderId, ItemReadResult, Partition, PartitionEffect, ReadError,
+    GsiOutboxEntry, GsiSenderId, ItemReadResult, LoggedPartitionChange, Partition, ReadError,
 };
 
-use crate::host::global_leader::GlobalReplicationProgress;
-use crate::host::index_feed::IndexFeedProgress;
+use crate::host::global_leader::GlobalReplicationTaskState;
+use crate::host::index_feed::GsiBackfillFeedProgress;
 use crate::host::load_tracking::ReplicaLoadTracker;
-use crate::host::proposals::{ProposalOutcome, QUORUM_TIMEOUT};
+use crate::host::proposal_outcomes::{ProposalOutcome, QUORUM_TIMEOUT};
 use crate::host::transactions;
 use crate::messages::{
-    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRequestError, ReplicaStats,
-    ReplicaStatusEntry,
+    PartitionReplicaStatus, PartitionResponse, PartitionRpcOperation, ReadConsistency,
+    ReplicaRequestError, ReplicaStats,
 };
 use crate::model::{IndexNumber, PartitionNumber};
 use crate::throttle::{TableTokenBuckets, ThroughputKind, TokenBucketRequest};
@@ -49,7 +49,7 @@ pub(crate) struct PartitionReplica {
     pub(crate) moves: AtomicBool,
     /// Whether a task is updating the partition's list of streams and backups, or trimming its change log.
     pub(crate) trims: AtomicBool,
-    pub(crate) seat: GlobalReplicationProgress,
+    pub(crate) seat: GlobalReplicationTaskState,
     /// When the partition was last found too large but impossible to split.
     pub(crate) indivisible: Mutex<Option<Instant>>,
     /// When the partition was last found overloaded at a single hash position, which no split can relieve.
@@ -66,7 +66,7 @@ pub(crate) struct PartitionReplica {
     /// The sequence number of the last queued GSI update that has reached its index.
     pub(crate) fed: watch::Sender<u64>,
     /// How far the queued GSI updates were sent to the existing GSIs, while new GSIs await their bulk load.
-    pub(super) ahead: Mutex<IndexFeedProgress>,
+    pub(super) ahead: Mutex<GsiBackfillFeedProgress>,
     /// The GSI partitions that were told to refuse the updates that this partition sent before a split, each with that split's
     /// generation.
     fenced: Mutex<HashSet<(PartitionNumber, u32)>>,
@@ -98,7 +98,7 @@ impl PartitionReplica {
             busy: AtomicBool::new(false),
             moves: AtomicBool::new(false),
             trims: AtomicBool::new(false),
-            seat: GlobalReplicationProgress::default(),
+            seat: GlobalReplicationTaskState::default(),
             indivisible: Mutex::default(),
             indivisible_heat: Mutex::default(),
             heat: ReplicaLoadTracker::new(Instant::now()),
@@ -115,16 +115,16 @@ impl PartitionReplica {
     /// Executes a request to this replica of a partition, such as a read or a write.
     pub(crate) async fn answer(
         self: &Arc<Self>,
-        op: PartitionOp,
+        op: PartitionRpcOperation,
     ) -> Result<PartitionResponse, ReplicaRequestError> {
         match op {
-            PartitionOp::Get {
+            PartitionRpcOperation::Get {
                 key,
                 projection,
                 freshness,
             } => self.get(&key, projection.as_ref(), freshness).await,
             // Reading a page is slow, and must not delay other requests on the same connection.
-            PartitionOp::Query { plan, freshness } => {
+            PartitionRpcOperation::Query { plan, freshness } => {
                 tokio::task::yield_now().await;
                 let page = self.read(freshness, |p| p.query(&plan)).await?;
                 let strong = freshness == ReadConsistency::Strong;
@@ -132,7 +132,7 @@ impl PartitionReplica {
                 self.heat.note_read(page.bytes, strong, position);
                 Ok(PartitionResponse::Page(page))
             }
-            PartitionOp::Scan { plan, freshness } => {
+            PartitionRpcOperation::Scan { plan, freshness } => {
                 tokio::task::yield_now().await;
                 let page = self.read(freshness, |p| p.scan(&plan)).await?;
                 // A scan loads all hash positions evenly.
@@ -146,28 +146,30 @@ impl PartitionReplica {
                     Err(ReplicaRequestError::Elsewhere)
                 }
             }
-            PartitionOp::Write { write, images } => self.write(&write, images).await,
-            PartitionOp::Prepare { txn, writes } => transactions::prepare(self, txn, &writes).await,
-            PartitionOp::Finish {
+            PartitionRpcOperation::Write { write, images } => self.write(&write, images).await,
+            PartitionRpcOperation::Prepare { txn, writes } => {
+                transactions::prepare(self, txn, &writes).await
+            }
+            PartitionRpcOperation::Finish {
                 txn,
                 decision,
                 position,
             } => transactions::finish_at(self, txn, decision, position).await,
-            PartitionOp::Decide {
+            PartitionRpcOperation::Decide {
                 txn,
                 wanted,
                 begun_ms,
             } => transactions::decide(self, txn, wanted, begun_ms).await,
-            PartitionOp::Index {
+            PartitionRpcOperation::Index {
                 fences,
                 source,
                 entries,
             } => self.take_entries(fences, source, entries).await,
-            PartitionOp::Feed => Ok(self.wait_for_feed(FEED_WAIT).await),
-            PartitionOp::FeedWithin(within) => Ok(self.wait_for_feed(within).await),
-            PartitionOp::Changes(op) => Box::pin(self.answer_changes(op)).await,
-            PartitionOp::Load(writes) => self.load(&writes).await,
-            PartitionOp::IndexRows(index, row) => {
+            PartitionRpcOperation::Feed => Ok(self.wait_for_feed(FEED_WAIT).await),
+            PartitionRpcOperation::FeedWithin(within) => Ok(self.wait_for_feed(within).await),
+            PartitionRpcOperation::Changes(op) => Box::pin(self.answer_changes(op)).await,
+            PartitionRpcOperation::Load(writes) => self.load(&writes).await,
+            PartitionRpcOperation::IndexRows(index, row) => {
                 tokio::task::yield_now().await;
                 let rows = self.read(ReadConsistency::Strong, |p| p.index_rows(index.0, &row));
                 let unknown =
@@ -176,11 +178,11 @@ impl PartitionReplica {
                     .map(PartitionResponse::IndexRows)
                     .ok_or_else(unknown)
             }
-            PartitionOp::Peer(..) | PartitionOp::Standing(..) => Err(ReplicaRequestError::Invalid(
-                String::from("this replica reaches no other region"),
-            )),
-            PartitionOp::Measure => Ok(PartitionResponse::Measured(self.measure())),
-            PartitionOp::Draw { index, side, draw } => self.draw(index, side, draw),
+            PartitionRpcOperation::Peer(..) | PartitionRpcOperation::Standing(..) => Err(
+                ReplicaRequestError::Invalid(String::from("this replica reaches no other region")),
+            ),
+            PartitionRpcOperation::Measure => Ok(PartitionResponse::Measured(self.measure())),
+            PartitionRpcOperation::Draw { index, side, draw } => self.draw(index, side, draw),
         }
     }
 
@@ -198,12 +200,16 @@ impl PartitionReplica {
         for source in fences {
             // Fence off the sender's pre-split id first. Otherwise a delayed batch of GSI updates from before the split could
             // overwrite these.
-            if self.command(&PartitionEffect::Fence { source }).await? != ProposalOutcome::Done {
+            if self
+                .command(&LoggedPartitionChange::Fence { source })
+                .await?
+                != ProposalOutcome::Done
+            {
                 return Err(ReplicaRequestError::Elsewhere);
             }
         }
         match self
-            .command(&PartitionEffect::IndexBatch { source, entries })
+            .command(&LoggedPartitionChange::IndexBatch { source, entries })
             .await?
         {
             ProposalOutcome::Done => Ok(PartitionResponse::Done),
@@ -245,11 +251,11 @@ impl PartitionReplica {
     }
 
     /// The status of this partition replica, with its Raft log progress and, on the leader, that of the followers.
-    pub(crate) fn count(&self) -> ReplicaStatusEntry {
+    pub(crate) fn count(&self) -> PartitionReplicaStatus {
         let progress = self.group.progress();
         let node = |id: VoterId| self.node_of(Some(id));
         let matched = progress.matched.into_iter();
-        ReplicaStatusEntry {
+        PartitionReplicaStatus {
             partition: self.number,
             measured: self.measure(),
             last: progress.last,

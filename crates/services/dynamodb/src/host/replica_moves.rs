@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_consensus::{GroupError, VoterContact, VoterId, voter_id};
+use quorate_consensus::{GroupError, VoterId, VoterNodeAddress, voter_id};
 use quorate_control::{Catalog, CatalogError, NodeRecord, Txn};
 
 use crate::host::leader_tasks::LeaderTaskError;
@@ -49,7 +49,7 @@ pub(crate) async fn drive(
             return Ok(false);
         };
         let address = registered.record.address;
-        voters.push(VoterContact { node, address });
+        voters.push(VoterNodeAddress { node, address });
     }
     let changed = replica.group.change_voters(voters, STEP_TIMEOUT).await;
     changed.map_err(|e| match e {

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use quorate_consensus::{GroupId, InitialVoters, VoterContact};
-use quorate_dynamo_store::{Partition, PartitionId, PartitionSpec, PartitionStore, StoreError};
+use quorate_consensus::{GroupId, InitialVoters, VoterNodeAddress};
+use quorate_dynamo_store::{NodePartitionStore, Partition, PartitionId, PartitionSpec, StoreError};
 
 use crate::host::catalog_cache::CatalogCache;
 use crate::host::partition_host::{PartitionHost, ReplicaReconcileError};
 use crate::host::replica::PartitionReplica;
 use crate::host::state_machine::{AppliedSplit, PartitionStateMachine};
 use crate::model::partition_spec::spec_of;
-use crate::model::{PartitionNumber, PartitionRecord, PartitionState, ReplicaMembershipRole};
+use crate::model::{PartitionNumber, PartitionRecord, PartitionState, ReplicaStartMode};
 
 impl PartitionHost {
     /// Starts a replica that the catalog places on this node. False if it cannot start yet.
@@ -18,7 +18,7 @@ impl PartitionHost {
         &self,
         number: PartitionNumber,
         record: &PartitionRecord,
-        role: ReplicaMembershipRole,
+        role: ReplicaStartMode,
         known: &CatalogCache,
     ) -> Result<bool, ReplicaReconcileError> {
         let id = PartitionId(number.0);
@@ -35,18 +35,18 @@ impl PartitionHost {
             // This node's replica of the parent partition has not applied the split yet. Applying it will create this replica.
             None if self.waits_for_split(record, known) => return Ok(false),
             // A replica that joins an existing Raft group begins with the partition's current hash range.
-            None if role == ReplicaMembershipRole::Joins => self.store.create(id, spec)?,
+            None if role == ReplicaStartMode::Joins => self.store.create(id, spec)?,
             None => create_founder(&self.store, id, spec, record)?,
         };
         let preferred = voters.iter().find(|v| v.node == record.preferred);
         let origin = InitialVoters {
-            preferred_leader: preferred.map_or(0, VoterContact::id),
+            preferred_leader: preferred.map_or(0, VoterNodeAddress::id),
             has_served: record.state != PartitionState::Creating,
             voters,
         };
         let beginning = match role {
-            ReplicaMembershipRole::Founds => ReplicaOrigin::of(record, &partition, origin),
-            _ => ReplicaOrigin::Late,
+            ReplicaStartMode::Founds => ReplicaCreationKind::of(record, &partition, origin),
+            _ => ReplicaCreationKind::Late,
         };
         self.launch(number, partition, beginning).await?;
         Ok(true)
@@ -61,7 +61,7 @@ impl PartitionHost {
         match self.replicas.get(left) {
             Some(left) => left.partition.spec().range.contains(record.range.first),
             None => known.partition(left).is_some_and(|left| {
-                left.role_of(&self.config.own.node, self.home) == ReplicaMembershipRole::Founds
+                left.role_of(&self.config.own.node, self.home) == ReplicaStartMode::Founds
             }),
         }
     }
@@ -70,21 +70,21 @@ impl PartitionHost {
         &self,
         number: PartitionNumber,
         partition: Partition,
-        beginning: ReplicaOrigin,
+        beginning: ReplicaCreationKind,
     ) -> Result<(), ReplicaReconcileError> {
         let id = GroupId(number.0);
         let machine =
             PartitionStateMachine::new(partition.clone(), self.store.clone(), self.wakeups.clone());
         let machine = Arc::new(machine);
-        let joined = matches!(beginning, ReplicaOrigin::Late);
+        let joined = matches!(beginning, ReplicaCreationKind::Late);
         let group = match beginning {
-            ReplicaOrigin::Empty(origin) => {
+            ReplicaCreationKind::Empty(origin) => {
                 self.groups.start_group(id, machine, Some(origin)).await
             }
-            ReplicaOrigin::Split(origin) => {
+            ReplicaCreationKind::Split(origin) => {
                 self.groups.start_seeded_group(id, machine, origin).await
             }
-            ReplicaOrigin::Late => self.groups.start_group(id, machine, None).await,
+            ReplicaCreationKind::Late => self.groups.start_group(id, machine, None).await,
         };
         let group = group?;
         let mut leadership = group.watch_leadership();
@@ -127,7 +127,7 @@ impl PartitionHost {
                 preferred_leader: successor.or(leader).unwrap_or(0),
                 has_served: false,
             };
-            let beginning = ReplicaOrigin::Split(origin);
+            let beginning = ReplicaCreationKind::Split(origin);
             self.launch(done.right, partition, beginning).await
         };
         let started: Result<(), ReplicaReconcileError> = started.await;
@@ -140,7 +140,7 @@ impl PartitionHost {
 /// Creates one of a partition's initial replicas. It may receive Raft log entries or a snapshot from before a split, so it starts
 /// with the partition's original hash range.
 fn create_founder(
-    store: &PartitionStore,
+    store: &NodePartitionStore,
     id: PartitionId,
     present: PartitionSpec,
     record: &PartitionRecord,
@@ -156,7 +156,7 @@ fn create_founder(
 }
 
 /// How a partition's replicas were created, which determines where its log starts.
-enum ReplicaOrigin {
+enum ReplicaCreationKind {
     /// All of the partition's replicas were created together, and start empty.
     Empty(InitialVoters),
     /// The replicas were created with the state from a split or a bulk load.
@@ -166,14 +166,18 @@ enum ReplicaOrigin {
     Late,
 }
 
-impl ReplicaOrigin {
-    fn of(record: &PartitionRecord, partition: &Partition, origin: InitialVoters) -> ReplicaOrigin {
+impl ReplicaCreationKind {
+    fn of(
+        record: &PartitionRecord,
+        partition: &Partition,
+        origin: InitialVoters,
+    ) -> ReplicaCreationKind {
         match record.split_off {
-            None => ReplicaOrigin::Empty(origin),
+            None => ReplicaCreationKind::Empty(origin),
             // A generation above 0 means that the data came from a split or a bulk load. A replica created empty on this node has
             // generation 0 until it gets a snapshot.
-            Some(_) if partition.source().generation > 0 => ReplicaOrigin::Split(origin),
-            Some(_) => ReplicaOrigin::Late,
+            Some(_) if partition.source().generation > 0 => ReplicaCreationKind::Split(origin),
+            Some(_) => ReplicaCreationKind::Late,
         }
     }
 }
@@ -234,7 +238,7 @@ mod tests {
             (parent, true, Some(4)),
         ] {
             let folder = tempfile::tempdir().unwrap();
-            let store = PartitionStore::open(folder.path()).unwrap();
+            let store = NodePartitionStore::open(folder.path()).unwrap();
             if has_right_half {
                 store.create(PartitionId(3), spec(5, 9)).unwrap();
             }

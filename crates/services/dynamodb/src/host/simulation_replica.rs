@@ -8,13 +8,13 @@ use tokio::sync::{Notify, mpsc};
 use quorate_consensus::{DurableStateMachine, HostedGroupHandle};
 use quorate_dynamo_lang::Item;
 use quorate_dynamo_store::{
-    Partition, PartitionEffect, PartitionId, PartitionSplitPoint, PartitionStore, WriteOp,
+    LoggedPartitionChange, NodePartitionStore, Partition, PartitionId, PartitionSplitPoint, WriteOp,
 };
 
 use crate::host::replica::PartitionReplica;
 use crate::host::state_machine::{AppliedSplit, PartitionStateMachine, StateMachineListeners};
 use crate::messages::{
-    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRequestError, WriteRejection,
+    PartitionResponse, PartitionRpcOperation, ReadConsistency, ReplicaRequestError, WriteRejection,
 };
 use crate::model::PartitionNumber;
 
@@ -22,7 +22,7 @@ use crate::model::PartitionNumber;
 #[must_use]
 pub fn machine(
     partition: Partition,
-    store: PartitionStore,
+    store: NodePartitionStore,
     splits: mpsc::UnboundedSender<AppliedSplit>,
 ) -> Arc<dyn DurableStateMachine> {
     let work = Arc::new(Notify::new());
@@ -102,7 +102,7 @@ impl SimulationReplica {
     /// # Errors
     /// If the replica refuses the read.
     pub async fn get(&self, key: Item) -> Result<Option<Item>, SimulatedReplicaError> {
-        let get = PartitionOp::Get {
+        let get = PartitionRpcOperation::Get {
             key,
             projection: None,
             freshness: ReadConsistency::Strong,
@@ -121,7 +121,7 @@ impl SimulationReplica {
         &self,
         write: WriteOp,
     ) -> Result<SimulatedWriteOutcome, SimulatedReplicaError> {
-        let write = PartitionOp::Write {
+        let write = PartitionRpcOperation::Write {
             write: Box::new(write),
             images: true,
         };
@@ -158,7 +158,7 @@ impl SimulationReplica {
         if is_split() {
             return Ok(());
         }
-        let split = PartitionEffect::Split {
+        let split = LoggedPartitionChange::Split {
             at: plan.at,
             right: PartitionId(right.0),
             right_items: plan.right_items,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
-use quorate_dynamo_store::PartitionStore;
+use quorate_dynamo_store::NodePartitionStore;
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
 /// After compacting the item store, the node pauses for this many times the compaction's duration. That bounds compaction's share
@@ -15,7 +15,7 @@ const REST_FACTOR: u32 = 10;
 const RETRY: Duration = Duration::from_secs(300);
 
 /// Compacts the item store whenever deleted rows take much space or slow down reads, until the future is dropped.
-pub(super) async fn reclaim(store: PartitionStore) {
+pub(super) async fn reclaim(store: NodePartitionStore) {
     loop {
         sleep(POLL_EVERY).await;
         if !store.has_much_waste() {

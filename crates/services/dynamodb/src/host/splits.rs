@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError, Txn};
 use quorate_dynamo_store::{
-    ChangeConsumers, Partition, PartitionEffect, PartitionId, PartitionSizeStats,
+    ChangeConsumers, LoggedPartitionChange, Partition, PartitionId, PartitionSizeStats,
     PartitionSplitPoint, StoreError,
 };
 
@@ -25,7 +25,7 @@ use crate::host::leader_tasks::{LeaderTaskContext, LeaderTaskError};
 use crate::host::load_tracking::{HotSplitPoint, decide_cut};
 use crate::host::replica::PartitionReplica;
 use crate::host::replica_moves;
-use crate::host::split_leader;
+use crate::host::split_leader_choice;
 use crate::messages::ReplicaRequestError;
 use crate::model::{
     HashRange, PartitionNumber, PartitionRecord, PartitionState, TableNumberCounters,
@@ -97,7 +97,7 @@ pub(crate) async fn drive(
     };
     let mut preferred = reach.own.clone();
     if replica.partition.spec().range.last >= plan.at {
-        let split = PartitionEffect::Split {
+        let split = LoggedPartitionChange::Split {
             at: plan.at,
             right: PartitionId(right.0),
             right_items: plan.right_items,
@@ -108,7 +108,7 @@ pub(crate) async fn drive(
             // that clock, which stands still while nobody writes.
             replica.set_taps(ChangeConsumers::default(), 0).await?;
         }
-        let successor = split_leader::choose(reach, replica, record);
+        let successor = split_leader_choice::choose(reach, replica, record);
         reach.replicas.note_successor(right, successor.as_ref());
         replica.command(&split).await?;
         // If the partition still covers the split point, the split command was refused or belonged to an earlier Raft term. The two
@@ -118,7 +118,7 @@ pub(crate) async fn drive(
             return Err(ReplicaRequestError::Unavailable(why).into());
         }
         if let Some(successor) = successor {
-            preferred = split_leader::await_leader(reach, right, successor).await;
+            preferred = split_leader_choice::await_leader(reach, right, successor).await;
         }
     }
     replica.heat.reset();

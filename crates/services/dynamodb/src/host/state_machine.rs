@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use tokio::sync::{Notify, mpsc};
 
-use quorate_consensus::{DurableStateMachine, LoggedCommand, VoterContact, voters_at};
-use quorate_dynamo_store::{ApplyOutcome, Partition, PartitionEffect, PartitionStore};
+use quorate_consensus::{DurableStateMachine, LoggedCommand, VoterNodeAddress, voters_at};
+use quorate_dynamo_store::{ApplyOutcome, LoggedPartitionChange, NodePartitionStore, Partition};
 
 use crate::model::PartitionNumber;
 
@@ -58,7 +58,7 @@ pub struct AppliedSplit {
     /// The partition that the split created for the right half of the hash range.
     pub right: PartitionNumber,
     /// The left half's voters at the split's log entry. Every replica of the right half starts with this membership.
-    pub voters: Vec<VoterContact>,
+    pub voters: Vec<VoterNodeAddress>,
 }
 
 /// Listeners for the state machine's events.
@@ -73,14 +73,14 @@ pub(crate) struct StateMachineListeners {
 /// A partition as the state machine of its Raft group.
 pub(crate) struct PartitionStateMachine {
     partition: Partition,
-    store: PartitionStore,
+    store: NodePartitionStore,
     wakeups: StateMachineListeners,
 }
 
 impl PartitionStateMachine {
     pub(crate) fn new(
         partition: Partition,
-        store: PartitionStore,
+        store: NodePartitionStore,
         wakeups: StateMachineListeners,
     ) -> PartitionStateMachine {
         PartitionStateMachine {
@@ -94,9 +94,9 @@ impl PartitionStateMachine {
         let voters = voters_at(mark)?;
         let decoded = effects
             .iter()
-            .filter_map(|bytes| PartitionEffect::decode(bytes).ok());
+            .filter_map(|bytes| LoggedPartitionChange::decode(bytes).ok());
         for effect in decoded {
-            if let PartitionEffect::Split { right, .. } = effect {
+            if let LoggedPartitionChange::Split { right, .. } = effect {
                 // Ignore the error: the receiver is gone when the node shuts down.
                 let _ = self.wakeups.splits.send(AppliedSplit {
                     left: PartitionNumber(self.partition.id().0),

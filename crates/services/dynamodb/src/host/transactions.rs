@@ -8,13 +8,14 @@ use std::sync::Arc;
 
 use crate::host::writes::EVALUATIONS_MAX;
 use quorate_base::UnixMillis;
-use quorate_dynamo_store::{ItemWriteRejection, PartitionEffect, TxnId, WriteOp};
+use quorate_dynamo_store::{ItemWriteRejection, LoggedPartitionChange, TxnId, WriteOp};
 
 use crate::host::leader_tasks::LeaderTaskError;
-use crate::host::proposals::ProposalOutcome;
+use crate::host::proposal_outcomes::ProposalOutcome;
 use crate::host::replica::PartitionReplica;
 use crate::messages::{
-    PartitionOp, PartitionResponse, ReplicaRequestError, TransactionDecision, WriteRejection,
+    PartitionResponse, PartitionRpcOperation, ReplicaRequestError, TransactionDecision,
+    WriteRejection,
 };
 use crate::routing::PartitionClient;
 use crate::transaction_ledger;
@@ -85,8 +86,10 @@ pub(crate) async fn finish(
     decision: TransactionDecision,
 ) -> Result<(), ReplicaRequestError> {
     let effect = match decision {
-        TransactionDecision::Commit { stamp_ms } => PartitionEffect::CommitAt { txn, stamp_ms },
-        TransactionDecision::Abort => PartitionEffect::Abort { txn },
+        TransactionDecision::Commit { stamp_ms } => {
+            LoggedPartitionChange::CommitAt { txn, stamp_ms }
+        }
+        TransactionDecision::Abort => LoggedPartitionChange::Abort { txn },
     };
     replica.carry_out(&effect).await
 }
@@ -143,7 +146,7 @@ pub(crate) async fn resolve_abandoned(
     replica.leader_term().await?;
     let now = UnixMillis::now().0;
     for lock in replica.partition.locks(now.saturating_sub(LOCK_OLD_MS))? {
-        let op = PartitionOp::Decide {
+        let op = PartitionRpcOperation::Decide {
             txn: lock.txn,
             wanted: TransactionDecision::Abort,
             begun_ms: lock.at_ms,

@@ -9,10 +9,10 @@ use tokio::time::Instant;
 use quorate_base::UnixMillis;
 use quorate_consensus::GroupError;
 use quorate_dynamo_store::{
-    HashedItemKey, ItemWriteRejection, ItemWriteResponse, Latch, PartitionEffect, WriteOp,
+    HashedItemKey, ItemWriteRejection, ItemWriteResponse, Latch, LoggedPartitionChange, WriteOp,
 };
 
-use crate::host::proposals::{
+use crate::host::proposal_outcomes::{
     PendingProposal, ProposalOutcome, QUORUM_TIMEOUT, settled, settled_as,
 };
 use crate::host::replica::{POLL_PAUSE, PartitionReplica, READS_MAX, not_executed, unread};
@@ -180,7 +180,7 @@ impl PartitionReplica {
     /// Proposes a Raft command that does not depend on any state that was read.
     pub(crate) async fn command(
         &self,
-        effect: &PartitionEffect,
+        effect: &LoggedPartitionChange,
     ) -> Result<ProposalOutcome, ReplicaRequestError> {
         let term = self.leader_term().await?;
         self.propose(term, effect.encode()).await

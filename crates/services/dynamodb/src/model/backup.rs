@@ -16,7 +16,7 @@ pub(crate) const DAYS_MAX: u64 = 35;
 
 /// The kind of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TableBackupOrigin {
+pub enum TableBackupKind {
     /// An on-demand backup, with the name that a user gave it.
     Asked(String),
     /// A continuous backup for PITR, with its retention in days.
@@ -101,7 +101,7 @@ pub struct TableBackupRecord {
     pub(crate) table: TableRecord,
     pub(crate) tap: ChangeConsumerId,
     /// The kind of backup.
-    pub kind: TableBackupOrigin,
+    pub kind: TableBackupKind,
     /// The DynamoDB backup's lifecycle state.
     pub state: BackupState,
     /// The backup's point in time; for a continuous backup, the earliest. None until every partition captures changes for it.
@@ -123,14 +123,14 @@ impl TableBackupRecord {
     pub(crate) fn begin(
         name: &str,
         table: &mut TableRecord,
-        kind: TableBackupOrigin,
+        kind: TableBackupKind,
         now: UnixMillis,
     ) -> TableBackupRecord {
         TableBackupRecord {
             table_name: name.to_owned(),
             tap: table
                 .taps
-                .begin_backup(matches!(kind, TableBackupOrigin::Continuous(_)), now),
+                .begin_backup(matches!(kind, TableBackupKind::Continuous(_)), now),
             table: table.clone(),
             kind,
             state: BackupState::Open,
@@ -159,14 +159,14 @@ impl TableBackupRecord {
     pub(crate) fn expires_at(&self) -> Option<UnixMillis> {
         let point_in_time = self
             .point_in_time
-            .filter(|_| self.kind == TableBackupOrigin::OfDeleted)?;
+            .filter(|_| self.kind == TableBackupKind::OfDeleted)?;
         Some(UnixMillis(point_in_time.0 + DAYS_MAX * DAY_MS))
     }
 
     /// The earliest restorable time, and the latest archived one.
     #[must_use]
     pub fn window(&self, now: UnixMillis) -> (UnixMillis, UnixMillis) {
-        let TableBackupOrigin::Continuous(days) = self.kind else {
+        let TableBackupKind::Continuous(days) = self.kind else {
             return (self.created_at(), self.created_at());
         };
         let oldest = self.chain.bases.first().map_or(0, |base| base.from.0);
@@ -227,7 +227,7 @@ pub enum NewTableDataSource {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingsToReenable {
     pub(crate) stream: Option<StreamImageSelection>,
-    pub(crate) recovery: Option<TableBackupOrigin>,
+    pub(crate) recovery: Option<TableBackupKind>,
     /// The time from which the ids of the re-enabled stream and backup derive. It is the same in every restore attempt, as
     /// partitions keep the first ids that they get.
     pub(crate) since: UnixMillis,

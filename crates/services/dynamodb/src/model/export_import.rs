@@ -18,7 +18,7 @@ pub(crate) struct S3Location {
 
 /// The result of an export or an import.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ExportImportTotals {
+pub(crate) struct ExportImportResult {
     pub(crate) items: u64,
     pub(crate) bytes: u64,
     /// The number of invalid items that were skipped.
@@ -29,14 +29,14 @@ pub(crate) struct ExportImportTotals {
 
 /// An export or an import. Id in the catalog: the last part of its ARN.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ExportImportJob {
+pub(crate) struct ExportImportRecord {
     pub(crate) table_arn: String,
     pub(crate) table_id: String,
     /// The `ClientToken`, and a digest of the request that came with it.
     pub(crate) token: Option<(String, String)>,
     pub(crate) place: S3Location,
     pub(crate) began_at: UnixMillis,
-    pub(crate) ended: Option<(UnixMillis, ExportImportTotals)>,
+    pub(crate) ended: Option<(UnixMillis, ExportImportResult)>,
     pub(crate) way: ExportOrImport,
 }
 
@@ -85,7 +85,7 @@ pub(crate) struct ImportSettings {
     pub(crate) scope: Option<quorate_wire::call_permissions::AllowedResources>,
 }
 
-impl ExportImportJob {
+impl ExportImportRecord {
     pub(crate) fn word(&self) -> &'static str {
         match self.way {
             ExportOrImport::Export(_) => "export",
@@ -112,7 +112,7 @@ impl ExportImportJob {
     }
 }
 
-impl Record for ExportImportJob {
+impl Record for ExportImportRecord {
     const TABLE: &'static str = "dynamodb/transfer";
     const VERSION: u32 = 1;
 }

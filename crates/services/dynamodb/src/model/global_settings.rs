@@ -7,17 +7,17 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Arn, RegionName, UnixMillis};
 
 use crate::model::{
-    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillMethod, IndexNumber, IndexStatus,
-    StreamImageSelection, TableBillingMode, TableClass, TableRecord, TableStatus,
-    ThroughputSettings, TtlSetting, TtlStatus,
+    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillState, IndexNumber, IndexStatus,
+    StreamImageSelection, TableBillingMode, TableClass, TableOrIndexThroughput, TableRecord,
+    TableStatus, TtlSetting, TtlStatus,
 };
 
 /// The table settings that all regions of a global table share.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct GlobalTableSettings {
+pub(super) struct SharedGlobalTableSettings {
     indexes: Vec<GlobalSecondaryIndexSpec>,
     attributes: Vec<AttributeDefinition>,
-    throughput: ThroughputSettings,
+    throughput: TableOrIndexThroughput,
     ttl_attribute: Option<String>,
     sse_key_arn: Option<String>,
     stream: Option<StreamImageSelection>,
@@ -41,18 +41,18 @@ pub(crate) struct ReplicaOverrides {
     pub(crate) indexes: BTreeMap<String, ReadThroughputOverrides>,
 }
 
-impl GlobalTableSettings {
-    pub(super) fn of(table: &TableRecord) -> GlobalTableSettings {
+impl SharedGlobalTableSettings {
+    pub(super) fn of(table: &TableRecord) -> SharedGlobalTableSettings {
         let staying = table
             .global_indexes
             .iter()
             .filter(|index| index.status != IndexStatus::Deleting);
-        GlobalTableSettings {
+        SharedGlobalTableSettings {
             indexes: staying
                 .map(|index| GlobalSecondaryIndexSpec {
                     status: IndexStatus::Creating,
                     backfilling: false,
-                    fill: IndexBackfillMethod::Logged,
+                    fill: IndexBackfillState::Logged,
                     ..index.clone()
                 })
                 .collect(),
@@ -66,7 +66,7 @@ impl GlobalTableSettings {
 
     /// The table settings that propagate to a global table's other regions. Provisioned throughput is masked, so that local auto
     /// scaling cannot undo another region's concurrent change.
-    pub(super) fn shared(mut self) -> GlobalTableSettings {
+    pub(super) fn shared(mut self) -> SharedGlobalTableSettings {
         let all = self
             .indexes
             .iter_mut()
@@ -74,9 +74,9 @@ impl GlobalTableSettings {
             .chain([&mut self.throughput]);
         all.filter(|throughput| throughput.write > 0)
             .for_each(|throughput| {
-                *throughput = ThroughputSettings {
+                *throughput = TableOrIndexThroughput {
                     write: 1,
-                    ..ThroughputSettings::default()
+                    ..TableOrIndexThroughput::default()
                 }
             });
         self
@@ -167,7 +167,7 @@ impl GlobalTableSettings {
                 table.last_index = IndexNumber(number);
                 table.global_indexes.push(GlobalSecondaryIndexSpec {
                     number: table.last_index,
-                    fill: IndexBackfillMethod::AwaitsSeeds,
+                    fill: IndexBackfillState::AwaitsSeeds,
                     ..wanted.clone()
                 });
                 table.attributes.extend(self.definitions(wanted));
@@ -183,18 +183,18 @@ impl GlobalTableSettings {
 
 /// Copies the throughput settings that replicas share. Provisioned units are each replica's own: its region's auto scaling sets
 /// them.
-fn share_throughput(from: &ThroughputSettings, to: &mut ThroughputSettings) {
+fn share_throughput(from: &TableOrIndexThroughput, to: &mut TableOrIndexThroughput) {
     if from.write > 0 && to.write > 0 {
         return;
     }
-    *to = ThroughputSettings {
+    *to = TableOrIndexThroughput {
         on_demand_read_max: to.on_demand_read_max,
         ..from.clone()
     };
 }
 
 impl ReadThroughputOverrides {
-    fn apply(self, throughput: &mut ThroughputSettings) {
+    fn apply(self, throughput: &mut TableOrIndexThroughput) {
         if let Some(units) = self.provisioned.filter(|_| throughput.write > 0) {
             throughput.read = units.max(1).unsigned_abs();
         }

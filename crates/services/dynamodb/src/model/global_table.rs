@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_dynamo_global::{RegionalReplica, RegionalReplicas, ReplicaLifecycle, TableMembership};
+use quorate_dynamo_global::{
+    RegionalMembershipEntry, RegionalReplicas, ReplicaLifecycle, TableMembership,
+};
 use quorate_dynamo_store::RegionalReplicaId;
 
-use crate::model::global_settings::{GlobalTableSettings, ReplicaOverrides};
+use crate::model::global_settings::{ReplicaOverrides, SharedGlobalTableSettings};
 use crate::model::{DAY_MS, NewTableDataSource, TableRecord, TableStatus};
 
 /// A setting's version, for last-writer-wins between regions. A change is always newer than the value that it replaced in its own
@@ -40,11 +42,11 @@ struct RequestedReplicaSettings {
 
 /// One region's copy of a DynamoDB global table's membership and settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GlobalTableState {
+pub struct GlobalTableMembersAndSettings {
     name: String,
     pub(crate) group: TableMembership,
     edition: SettingVersion,
-    settings: GlobalTableSettings,
+    settings: SharedGlobalTableSettings,
     terms: BTreeMap<RegionalReplicaId, RequestedReplicaSettings>,
     /// The version of this regional replica's setting overrides that was last applied to its table. The table may have been changed
     /// directly since.
@@ -53,7 +55,7 @@ pub struct GlobalTableState {
     pub(crate) is_protected: bool,
 }
 
-impl GlobalTableState {
+impl GlobalTableMembersAndSettings {
     /// Creates the state of a new global table, whose only regional replica so far is `table`.
     pub(crate) fn begin(
         name: &str,
@@ -61,16 +63,18 @@ impl GlobalTableState {
         own: RegionalReplicaId,
         region: RegionName,
         is_strong: bool,
-    ) -> GlobalTableState {
-        let members =
-            RegionalReplicas::from([(own, RegionalReplica::new(region, ReplicaLifecycle::Active))]);
+    ) -> GlobalTableMembersAndSettings {
+        let members = RegionalReplicas::from([(
+            own,
+            RegionalMembershipEntry::new(region, ReplicaLifecycle::Active),
+        )]);
         let terms = RequestedReplicaSettings {
             source: None,
             since: table.created_at,
             edition: SettingVersion::default(),
             overrides: ReplicaOverrides::default(),
         };
-        GlobalTableState {
+        GlobalTableMembersAndSettings {
             name: name.to_owned(),
             group: TableMembership {
                 own,
@@ -78,7 +82,7 @@ impl GlobalTableState {
                 members,
             },
             edition: SettingVersion::default(),
-            settings: GlobalTableSettings::of(table),
+            settings: SharedGlobalTableSettings::of(table),
             terms: BTreeMap::from([(own, terms)]),
             applied: SettingVersion::default(),
             is_protected: true,
@@ -88,7 +92,7 @@ impl GlobalTableState {
     pub(crate) fn add(
         &mut self,
         id: RegionalReplicaId,
-        member: RegionalReplica,
+        member: RegionalMembershipEntry,
         overrides: ReplicaOverrides,
         now: UnixMillis,
     ) {
@@ -133,7 +137,7 @@ impl GlobalTableState {
                     .group
                     .members
                     .get(added)
-                    .is_some_and(RegionalReplica::takes_part)
+                    .is_some_and(RegionalMembershipEntry::takes_part)
         })
     }
 
@@ -152,7 +156,7 @@ impl GlobalTableState {
     }
 
     /// Merges another region's copy of the global table's membership and settings.
-    pub(crate) fn merge(&mut self, reported: &GlobalTableState) {
+    pub(crate) fn merge(&mut self, reported: &GlobalTableMembersAndSettings) {
         self.group.merge(&reported.group.members);
         if reported.edition > self.edition {
             (self.edition, self.settings) = (reported.edition, reported.settings.clone());
@@ -217,7 +221,10 @@ impl TableRecord {
     }
 
     /// The table's global table state, if the table is the regional replica with this id.
-    pub(crate) fn global_as(&self, member: RegionalReplicaId) -> Option<&GlobalTableState> {
+    pub(crate) fn global_as(
+        &self,
+        member: RegionalReplicaId,
+    ) -> Option<&GlobalTableMembersAndSettings> {
         self.global
             .as_deref()
             .filter(|global| global.group.own == member)
@@ -251,9 +258,9 @@ impl TableRecord {
 
     /// Marks locally changed settings for propagation to the global table's other regions.
     pub(crate) fn publish_settings(&mut self, before: &TableRecord, now: UnixMillis) {
-        let settings = GlobalTableSettings::of(self);
+        let settings = SharedGlobalTableSettings::of(self);
         if let Some(global) = &mut self.global
-            && settings.clone().shared() != GlobalTableSettings::of(before).shared()
+            && settings.clone().shared() != SharedGlobalTableSettings::of(before).shared()
         {
             (global.edition, global.settings) =
                 (global.edition.next(global.group.own, now), settings);
@@ -264,7 +271,7 @@ impl TableRecord {
     pub(crate) fn change_global(
         &mut self,
         now: UnixMillis,
-        change: impl FnOnce(&mut GlobalTableState),
+        change: impl FnOnce(&mut GlobalTableMembersAndSettings),
     ) {
         let Some(mut global) = self.global.take() else {
             return;

@@ -11,13 +11,13 @@ mod ids;
 mod partition;
 pub(crate) mod partition_spec;
 mod replica_moves;
-mod schema;
 mod table;
+mod typed_keys;
 
 pub(crate) use backup::{ArchivedLogEnd, BackupChain, BaseBackup, DAY_MS, DAYS_MAX};
 pub use backup::{
     BackupRestorePoint, BackupState, FailedRestore, NewTableDataSource, SettingsToReenable,
-    TableBackupOrigin, TableBackupRecord,
+    TableBackupKind, TableBackupRecord,
 };
 pub use change_consumers::{StreamImageSelection, TableChangeConsumers, TableStream};
 pub use contributor_insights::{
@@ -25,18 +25,18 @@ pub use contributor_insights::{
 };
 pub(crate) use deleted_table::{deleted_id, is_deleted, name_of};
 pub(crate) use export_import::{
-    ExportImportJob, ExportImportTotals, ExportOrImport, ExportSettings, ImportSettings,
+    ExportImportRecord, ExportImportResult, ExportOrImport, ExportSettings, ImportSettings,
     IncrementalExport, S3Location,
 };
 pub(crate) use global_settings::{ReadThroughputOverrides, ReplicaOverrides};
-pub use global_table::GlobalTableState;
+pub use global_table::GlobalTableMembersAndSettings;
 pub use ids::{IndexNumber, PartitionNumber, TableNumber, TableNumberCounters};
 pub use partition::{HashRange, PartitionRecord, PartitionState};
 pub use replica_moves::{
-    DataFolderId, NodeDataFolderRecord, ReplicaMembershipRole, ReplicaMove, ReplicaMoveStage,
+    DataFolderId, NodeFolderAndFeatures, ReplicaMove, ReplicaMoveStage, ReplicaStartMode,
 };
 pub use table::{
-    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillMethod, IndexStatus, KeyRole,
-    KeySchemaEntry, LocalSecondaryIndexSpec, Projection, TableBillingMode, TableClass, TableRecord,
-    TableStatus, ThroughputSettings, TtlSetting, TtlStatus,
+    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillState, IndexStatus, KeyRole,
+    KeySchemaEntry, LocalSecondaryIndexSpec, Projection, TableBillingMode, TableClass,
+    TableOrIndexThroughput, TableRecord, TableStatus, TtlSetting, TtlStatus,
 };

@@ -8,9 +8,7 @@ use quorate_base::NodeId;
 use quorate_control::Record;
 
 use crate::model::ids::{IndexNumber, PartitionNumber, TableNumber};
-use crate::model::replica_moves::{
-    DataFolderId, ReplicaMembershipRole, ReplicaMove, ReplicaMoveStage,
-};
+use crate::model::replica_moves::{DataFolderId, ReplicaMove, ReplicaMoveStage, ReplicaStartMode};
 
 /// Hash positions from `first` to `last`, both included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -173,22 +171,22 @@ impl PartitionRecord {
 
     /// The role that this node's replica has in the partition's Raft group, given that the node's data folder has the id `home`.
     #[must_use]
-    pub fn role_of(&self, node: &NodeId, home: DataFolderId) -> ReplicaMembershipRole {
+    pub fn role_of(&self, node: &NodeId, home: DataFolderId) -> ReplicaStartMode {
         if let Some(moving) = self.moving.as_ref().filter(|m| m.joins == *node) {
             let now = moving.stage == ReplicaMoveStage::Joining && moving.home == home;
             return if now {
-                ReplicaMembershipRole::Joins
+                ReplicaStartMode::Joins
             } else {
-                ReplicaMembershipRole::Waits
+                ReplicaStartMode::Waits
             };
         }
         if !self.replicas.contains(node) {
-            return ReplicaMembershipRole::None;
+            return ReplicaStartMode::None;
         }
         match self.homes.get(node) {
-            Some(known) if *known != home => ReplicaMembershipRole::Waits,
-            _ if self.joined.contains(node) => ReplicaMembershipRole::Joins,
-            _ => ReplicaMembershipRole::Founds,
+            Some(known) if *known != home => ReplicaStartMode::Waits,
+            _ if self.joined.contains(node) => ReplicaStartMode::Joins,
+            _ => ReplicaStartMode::Founds,
         }
     }
 

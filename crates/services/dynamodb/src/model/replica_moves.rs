@@ -25,7 +25,7 @@ impl DataFolderId {
 /// A node's catalog record for DynamoDB: the id of its data folder, and the features that it supports. Its catalog id is the
 /// node's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeDataFolderRecord {
+pub struct NodeFolderAndFeatures {
     /// The data folder's id.
     pub home: DataFolderId,
     /// Whether the node has an archive, the object storage that backups need.
@@ -39,7 +39,7 @@ pub struct NodeDataFolderRecord {
     pub takes_seeds: bool,
 }
 
-impl Record for NodeDataFolderRecord {
+impl Record for NodeFolderAndFeatures {
     const TABLE: &'static str = "dynamodb/home";
     const VERSION: u32 = 1;
 }
@@ -69,7 +69,7 @@ pub struct ReplicaMove {
 
 /// A node's role in a partition's Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReplicaMembershipRole {
+pub enum ReplicaStartMode {
     /// The node has no replica of the partition.
     None,
     /// The node runs one of the group's initial replicas.
@@ -144,7 +144,7 @@ mod tests {
                 of.role_of(&node(n), DataFolderId(home))
             })
         };
-        use ReplicaMembershipRole::{Founds, Joins, None as Nothing, Waits};
+        use ReplicaStartMode::{Founds, Joins, None as Nothing, Waits};
         assert_eq!(roles(&moves), [Founds, Founds, Joins]);
         assert_eq!(moves.role_of(&node("c-2"), DataFolderId(8)), Waits);
         let done = moves.moved_on().unwrap();
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn a_replica_that_lost_its_log_leaves_before_it_joins() {
-        use ReplicaMembershipRole::{Joins, Waits};
+        use ReplicaStartMode::{Joins, Waits};
         assert_eq!(record(None).role_of(&node("c-1"), DataFolderId(9)), Waits);
         let leaves = record(moving("c-1", "c-1", 9, ReplicaMoveStage::Leaving));
         assert_eq!(leaves.wanted(), nodes(&["a-1", "b-1"]));
@@ -187,7 +187,7 @@ mod tests {
         let read: PartitionRecord = serde_json::from_value(json).unwrap();
         assert_eq!(
             read.role_of(&node("a-1"), DataFolderId(5)),
-            ReplicaMembershipRole::Founds
+            ReplicaStartMode::Founds
         );
     }
 }

@@ -10,7 +10,7 @@ use quorate_dynamo_lang::ScalarType;
 
 use crate::model::contributor_insights::ContributorInsightsSetting;
 use crate::model::ids::{IndexNumber, TableNumber, TableNumberCounters};
-use crate::model::{GlobalTableState, NewTableDataSource, TableChangeConsumers};
+use crate::model::{GlobalTableMembersAndSettings, NewTableDataSource, TableChangeConsumers};
 
 /// AWS's `TableStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ pub enum IndexStatus {
 
 /// How a GSI that is added to a table is backfilled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum IndexBackfillMethod {
+pub enum IndexBackfillState {
     /// The table's partitions backfill the GSI by sending their existing items as ordinary index updates.
     #[default]
     Logged,
@@ -51,9 +51,9 @@ pub enum IndexBackfillMethod {
     Seeded,
 }
 
-impl IndexBackfillMethod {
+impl IndexBackfillState {
     fn is_logged(&self) -> bool {
-        *self == IndexBackfillMethod::Logged
+        *self == IndexBackfillState::Logged
     }
 }
 
@@ -124,10 +124,10 @@ pub struct GlobalSecondaryIndexSpec {
     /// Whether existing items are still being backfilled.
     pub backfilling: bool,
     /// The backfill method. It matters only while the index is being created in a table that serves.
-    #[serde(default, skip_serializing_if = "IndexBackfillMethod::is_logged")]
-    pub fill: IndexBackfillMethod,
+    #[serde(default, skip_serializing_if = "IndexBackfillState::is_logged")]
+    pub fill: IndexBackfillState,
     /// The GSI's provisioned, maximum on-demand and warm throughput.
-    pub throughput: ThroughputSettings,
+    pub throughput: TableOrIndexThroughput,
 }
 
 /// AWS's `BillingMode`.
@@ -141,7 +141,7 @@ pub enum TableBillingMode {
 
 /// Throughput settings of a table or of a global index. Units a second.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ThroughputSettings {
+pub struct TableOrIndexThroughput {
     /// Provisioned read units; 0 when billing is on demand.
     pub read: u64,
     /// Provisioned write units; 0 when billing is on demand.
@@ -221,7 +221,7 @@ pub struct TableRecord {
     /// When the table last switched to on-demand billing.
     pub on_demand_since: Option<UnixMillis>,
     /// The table's throughput settings.
-    pub throughput: ThroughputSettings,
+    pub throughput: TableOrIndexThroughput,
     /// The table's class.
     pub class: TableClass,
     /// When the table's class was last changed.
@@ -254,7 +254,7 @@ pub struct TableRecord {
     pub filling: Option<NewTableDataSource>,
     /// The table's global table state, while it has replicas in other regions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub global: Option<Box<GlobalTableState>>,
+    pub global: Option<Box<GlobalTableMembersAndSettings>>,
 }
 
 impl TableRecord {
@@ -275,7 +275,7 @@ impl TableRecord {
     /// The GSIs that await their bulk load. The table's partitions keep their updates queued meanwhile.
     pub(crate) fn awaiting_seeds(&self) -> impl Iterator<Item = &GlobalSecondaryIndexSpec> {
         self.unlogged_indexes()
-            .filter(|index| index.fill == IndexBackfillMethod::AwaitsSeeds)
+            .filter(|index| index.fill == IndexBackfillState::AwaitsSeeds)
     }
 
     pub(crate) fn awaits_seeds_of(&self, number: IndexNumber) -> bool {
@@ -283,7 +283,7 @@ impl TableRecord {
     }
 
     /// Ends a GSI's wait for its bulk load. Returns false if it was not waiting.
-    pub(crate) fn end_seeding(&mut self, number: IndexNumber, fill: IndexBackfillMethod) -> bool {
+    pub(crate) fn end_seeding(&mut self, number: IndexNumber, fill: IndexBackfillState) -> bool {
         let awaits = self.awaits_seeds_of(number);
         let mut indexes = self.global_indexes.iter_mut();
         let index = indexes.find(|index| awaits && index.number == number);

@@ -1,11 +1,11 @@
 //! Queries the state of the change logs of all of a table's partitions.
 
 use quorate_base::UnixMillis;
-use quorate_dynamo_store::ChangeLogSnapshot;
+use quorate_dynamo_store::ChangeLogReadView;
 
-use crate::messages::{ChangeLogRequest, PartitionOp, PartitionResponse};
+use crate::messages::{ChangeLogRequest, PartitionResponse, PartitionRpcOperation};
 use crate::model::TableRecord;
-use crate::routing::{PartitionAddress, PartitionCallError, PartitionClient};
+use crate::routing::{PartitionCallError, PartitionClient, PartitionRequestTarget};
 
 impl PartitionClient {
     /// Sends every partition the table's list of streams and backups, and returns each partition's hash range and change log
@@ -18,17 +18,17 @@ impl PartitionClient {
         name: &str,
         table: &TableRecord,
         seal_ms: Option<u64>,
-    ) -> Result<Vec<ChangeLogSnapshot>, PartitionCallError> {
+    ) -> Result<Vec<ChangeLogReadView>, PartitionCallError> {
         let mut extents = Vec::new();
         let mut next = Some(0);
         while let Some(position) = next {
-            let op = PartitionOp::Changes(ChangeLogRequest::Extent {
+            let op = PartitionRpcOperation::Changes(ChangeLogRequest::Extent {
                 position,
                 taps: table.taps.for_partitions(),
                 seal_ms,
             });
             let PartitionResponse::Extent(extent) = self
-                .send_idempotent(&PartitionAddress::within(name, table, position), op)
+                .send_idempotent(&PartitionRequestTarget::within(name, table, position), op)
                 .await?
             else {
                 return Err(PartitionCallError::unexpected());
@@ -47,9 +47,11 @@ impl PartitionClient {
     ) -> Result<bool, PartitionCallError> {
         for extent in self.extents(name, table, None).await? {
             let first = extent.range.first;
-            let op = PartitionOp::Changes(ChangeLogRequest::Copy(first.to_be_bytes().to_vec()));
+            let op = PartitionRpcOperation::Changes(ChangeLogRequest::Copy(
+                first.to_be_bytes().to_vec(),
+            ));
             match self
-                .send_idempotent(&PartitionAddress::within(name, table, first), op)
+                .send_idempotent(&PartitionRequestTarget::within(name, table, first), op)
                 .await?
             {
                 PartitionResponse::Copied(items, _) if items.is_empty() => {}

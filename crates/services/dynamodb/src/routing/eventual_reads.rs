@@ -6,9 +6,11 @@ use tokio::time::Instant;
 
 use quorate_dynamo_store::ItemWriteResponse;
 
-use crate::messages::{PartitionOp, PartitionRequest, PartitionResponse};
+use crate::messages::{PartitionRequest, PartitionResponse, PartitionRpcOperation};
 use crate::model::{IndexNumber, PartitionNumber};
-use crate::routing::partition_client::{PartitionAddress, PartitionClient, TableHashPosition};
+use crate::routing::partition_client::{
+    PartitionClient, PartitionRequestTarget, TableHashPosition,
+};
 use crate::routing::recent_writes::{RecentWriteScope, RecentWrites};
 use crate::routing::routes::PartitionRoute;
 
@@ -63,8 +65,8 @@ impl PartitionClient {
     pub(super) fn first_reader(
         &self,
         route: &PartitionRoute,
-        to: &PartitionAddress,
-        op: &PartitionOp,
+        to: &PartitionRequestTarget,
+        op: &PartitionRpcOperation,
     ) -> usize {
         let leads = match &self.eventual {
             EventualReadRouter::Any => false,
@@ -82,10 +84,12 @@ impl PartitionClient {
     pub(super) fn note_answer(
         &self,
         partition: PartitionNumber,
-        to: &PartitionAddress,
+        to: &PartitionRequestTarget,
         answer: &PartitionResponse,
     ) {
-        if let (PartitionResponse::Wrote(answer), PartitionAddress::Position(to)) = (answer, to) {
+        if let (PartitionResponse::Wrote(answer), PartitionRequestTarget::Position(to)) =
+            (answer, to)
+        {
             self.note(partition, to.position, answer);
         }
     }
@@ -112,13 +116,13 @@ impl PartitionClient {
 
     /// Waits briefly until a GSI has its table's recent writes, so that a query finds them. Returns whether it waited: the
     /// index's leader then has the writes, but its followers may not.
-    pub(super) async fn let_index_follow(&self, to: &PartitionAddress) -> bool {
+    pub(super) async fn let_index_follow(&self, to: &PartitionRequestTarget) -> bool {
         let (recent, within) = match &self.eventual {
             EventualReadRouter::Near(recent) => (Some(recent), INDEX_WAIT),
             EventualReadRouter::Fresh => (None, FRESH_INDEX_WAIT),
             EventualReadRouter::Any | EventualReadRouter::Leader => return false,
         };
-        let PartitionAddress::Position(to) = to else {
+        let PartitionRequestTarget::Position(to) = to else {
             return false;
         };
         if to.index == IndexNumber::TABLE {
@@ -143,7 +147,9 @@ impl PartitionClient {
             waited = true;
             let question = PartitionRequest {
                 partition: route.number,
-                op: recent.map_or(PartitionOp::FeedWithin(left), |_| PartitionOp::Feed),
+                op: recent.map_or(PartitionRpcOperation::FeedWithin(left), |_| {
+                    PartitionRpcOperation::Feed
+                }),
             };
             // If the wait fails, read the GSI anyway: it is only eventually consistent.
             let _ = self.ask(leader, &question, left).await;
@@ -154,13 +160,14 @@ impl PartitionClient {
 
 fn mark_of(
     partition: PartitionNumber,
-    to: &PartitionAddress,
-    op: &PartitionOp,
+    to: &PartitionRequestTarget,
+    op: &PartitionRpcOperation,
 ) -> RecentWriteScope {
     match (to, op) {
-        (PartitionAddress::Position(to), PartitionOp::Get { .. } | PartitionOp::Query { .. }) => {
-            RecentWriteScope::Position(partition, to.position)
-        }
+        (
+            PartitionRequestTarget::Position(to),
+            PartitionRpcOperation::Get { .. } | PartitionRpcOperation::Query { .. },
+        ) => RecentWriteScope::Position(partition, to.position),
         _ => RecentWriteScope::Partition(partition),
     }
 }

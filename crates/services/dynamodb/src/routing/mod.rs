@@ -11,6 +11,6 @@ mod routes;
 mod unresponsive_nodes;
 
 pub use eventual_reads::EventualReadPolicy;
-pub(crate) use partition_client::{PartitionAddress, TableHashPosition};
 pub use partition_client::{PartitionCallError, PartitionClient};
+pub(crate) use partition_client::{PartitionRequestTarget, TableHashPosition};
 pub use routes::{PartitionRoute, ReplicaAddress, RoutingTable, TableRoute};

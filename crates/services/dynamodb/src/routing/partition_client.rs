@@ -10,7 +10,7 @@ use quorate_control::CatalogError;
 use quorate_region::transport::{RpcClient, RpcError};
 
 use crate::messages::{
-    PARTITION, PartitionOp, PartitionRequest, PartitionResponse, ReadConsistency,
+    PARTITION, PartitionRequest, PartitionResponse, PartitionRpcOperation, ReadConsistency,
     ReplicaRequestError,
 };
 use crate::model::{IndexNumber, PartitionNumber, TableNumber, TableRecord};
@@ -82,7 +82,7 @@ pub(crate) struct TableHashPosition {
 
 /// The address of the DynamoDB partition that a request is sent to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum PartitionAddress {
+pub(crate) enum PartitionRequestTarget {
     /// The partition that owns this hash position.
     Position(TableHashPosition),
     /// A partition by its number.
@@ -91,15 +91,15 @@ pub(crate) enum PartitionAddress {
     Within(String, TableNumber, u64),
 }
 
-impl PartitionAddress {
-    pub(crate) fn within(name: &str, table: &TableRecord, position: u64) -> PartitionAddress {
-        PartitionAddress::Within(name.to_owned(), table.number, position)
+impl PartitionRequestTarget {
+    pub(crate) fn within(name: &str, table: &TableRecord, position: u64) -> PartitionRequestTarget {
+        PartitionRequestTarget::Within(name.to_owned(), table.number, position)
     }
 }
 
-impl From<TableHashPosition> for PartitionAddress {
-    fn from(position: TableHashPosition) -> PartitionAddress {
-        PartitionAddress::Position(position)
+impl From<TableHashPosition> for PartitionRequestTarget {
+    fn from(position: TableHashPosition) -> PartitionRequestTarget {
+        PartitionRequestTarget::Position(position)
     }
 }
 
@@ -150,9 +150,9 @@ impl PartitionClient {
     /// Sends an idempotent read to a replica that its consistency level allows.
     pub(crate) async fn read(
         &self,
-        to: &PartitionAddress,
+        to: &PartitionRequestTarget,
         freshness: ReadConsistency,
-        op: PartitionOp,
+        op: PartitionRpcOperation,
     ) -> Result<PartitionResponse, PartitionCallError> {
         match freshness {
             ReadConsistency::Strong => self.lead(to, op, true).await,
@@ -163,8 +163,8 @@ impl PartitionClient {
     /// Sends a write to the leader, to be executed at most once.
     pub(crate) async fn write(
         &self,
-        to: &PartitionAddress,
-        op: PartitionOp,
+        to: &PartitionRequestTarget,
+        op: PartitionRpcOperation,
     ) -> Result<PartitionResponse, PartitionCallError> {
         self.lead(to, op, false).await
     }
@@ -172,16 +172,16 @@ impl PartitionClient {
     /// Sends an idempotent request to the leader, with retries.
     pub(crate) async fn send_idempotent(
         &self,
-        to: &PartitionAddress,
-        op: PartitionOp,
+        to: &PartitionRequestTarget,
+        op: PartitionRpcOperation,
     ) -> Result<PartitionResponse, PartitionCallError> {
         self.lead(to, op, true).await
     }
 
     async fn lead(
         &self,
-        to: &PartitionAddress,
-        op: PartitionOp,
+        to: &PartitionRequestTarget,
+        op: PartitionRpcOperation,
         repeatable: bool,
     ) -> Result<PartitionResponse, PartitionCallError> {
         let deadline = Instant::now() + LEADER_WAIT;
@@ -215,7 +215,7 @@ impl PartitionClient {
                         return Ok(answer);
                     }
                     Ok(Err(ReplicaRequestError::Elsewhere))
-                        if matches!(op, PartitionOp::Scan { .. }) =>
+                        if matches!(op, PartitionRpcOperation::Scan { .. }) =>
                     {
                         route.presume_next_leader(at);
                         return Err(PartitionCallError::Moved);
@@ -223,7 +223,7 @@ impl PartitionClient {
                     // Every replica says that the keys are elsewhere. These GSI updates were grouped before the index partition
                     // split, so their sender must regroup them.
                     Ok(Err(ReplicaRequestError::Elsewhere))
-                        if matches!(op, PartitionOp::Index { .. })
+                        if matches!(op, PartitionRpcOperation::Index { .. })
                             && elsewhere >= route.replicas.len() =>
                     {
                         return Err(PartitionCallError::Moved);
@@ -252,8 +252,8 @@ impl PartitionClient {
 
     async fn any(
         &self,
-        to: &PartitionAddress,
-        op: PartitionOp,
+        to: &PartitionRequestTarget,
+        op: PartitionRpcOperation,
     ) -> Result<PartitionResponse, PartitionCallError> {
         let deadline = Instant::now() + LEADER_WAIT;
         let mut op = op;
@@ -286,7 +286,7 @@ impl PartitionClient {
                     Err(e) => why = e.to_string(),
                 }
             }
-            if moved && matches!(op, PartitionOp::Scan { .. }) {
+            if moved && matches!(op, PartitionRpcOperation::Scan { .. }) {
                 return Err(PartitionCallError::Moved);
             }
             if Instant::now() >= deadline {
@@ -350,7 +350,7 @@ impl PartitionClient {
     async fn leader_among(&self, route: &PartitionRoute, but: Option<usize>) -> Option<NodeId> {
         let question = PartitionRequest {
             partition: route.number,
-            op: PartitionOp::Measure,
+            op: PartitionRpcOperation::Measure,
         };
         for (n, target) in route.replicas.iter().enumerate() {
             if but == Some(n) {
@@ -366,14 +366,14 @@ impl PartitionClient {
         None
     }
 
-    fn find(&self, to: &PartitionAddress) -> Result<Arc<PartitionRoute>, PartitionCallError> {
+    fn find(&self, to: &PartitionRequestTarget) -> Result<Arc<PartitionRoute>, PartitionCallError> {
         let route = match to {
-            PartitionAddress::Within(name, number, position) => self
+            PartitionRequestTarget::Within(name, number, position) => self
                 .numbered(name, *number)?
                 .at(IndexNumber::TABLE, *position)
                 .cloned(),
-            PartitionAddress::Partition(number) => self.routes.partition(*number)?,
-            PartitionAddress::Position(TableHashPosition {
+            PartitionRequestTarget::Partition(number) => self.routes.partition(*number)?,
+            PartitionRequestTarget::Position(TableHashPosition {
                 table,
                 index,
                 position,

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::messages::{PartitionOp, PartitionResponse};
+use crate::messages::{PartitionResponse, PartitionRpcOperation};
 use crate::model::{IndexNumber, TableNumber};
 use crate::routing::{PartitionClient, TableHashPosition};
 use crate::throttle::{CapacityGrant, ThroughputKind, ThroughputLimit, TokenBucketRequest, UNIT};
@@ -30,7 +30,7 @@ pub(crate) struct ThroughputLimitKey {
 
 /// The throughput capacity that a gateway has obtained from the tables' token buckets in one region, and not yet used.
 #[derive(Default)]
-pub struct ThroughputLimiter {
+pub struct GatewayCapacityCache {
     accounts: Mutex<HashMap<ThroughputLimitKey, Arc<GatewayCapacityAllotment>>>,
 }
 
@@ -79,7 +79,7 @@ impl AllotmentBalance {
     }
 }
 
-impl ThroughputLimiter {
+impl GatewayCapacityCache {
     /// Whether a request is admitted under this throughput limit. `estimate` is its expected cost, in thousandths of a capacity
     /// unit. That is deducted at once, so that concurrent requests cannot all spend the same units.
     pub(crate) async fn admit(
@@ -146,7 +146,7 @@ async fn ask(
         index: IndexNumber::TABLE,
         position: 0,
     };
-    let op = PartitionOp::Draw {
+    let op = PartitionRpcOperation::Draw {
         index: key.index,
         side: key.side,
         draw,

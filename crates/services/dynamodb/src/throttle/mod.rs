@@ -12,8 +12,8 @@ pub(crate) use crate::messages::{
     CapacityGrant, ThroughputKind, ThroughputLimit, TokenBucketRequest,
 };
 
+pub use gateway_limiter::GatewayCapacityCache;
 pub(crate) use gateway_limiter::ThroughputLimitKey;
-pub use gateway_limiter::ThroughputLimiter;
 pub(crate) use token_bucket::TableTokenBuckets;
 
 /// One capacity unit, in thousandths. Fractions are needed because a read can cost half a unit.

@@ -33,7 +33,7 @@ const TEST_FAILOVER_TRIES_MAX: u32 = 5;
 
 /// The Redis Cluster state that a cache node's reconcile loop keeps while its server runs.
 #[derive(Default)]
-pub(crate) struct ClusterModeState {
+pub(crate) struct RedisClusterReconcileState {
     /// Since when this cache node's server has known all nodes of its Redis Cluster.
     known_since: Option<Instant>,
     /// When this cache node's server was last sent a command to become primary.
@@ -54,7 +54,7 @@ pub(crate) struct ClusterModeState {
 }
 
 /// The result of one reconcile pass over the cluster.
-pub(crate) enum ClusterMembershipProgress {
+pub(crate) enum ClusterModeReconcileOutcome {
     /// The reconcile pass has executed a step that reconfigures the Redis Cluster.
     Busy,
     /// The server does not have its assigned role in the Redis Cluster yet.
@@ -65,7 +65,7 @@ pub(crate) enum ClusterMembershipProgress {
 
 /// How a replica got the cluster's highest configuration epoch.
 #[derive(Debug, PartialEq, Eq)]
-enum ReplicaEpochOutcome {
+enum ClusterEpochBumpOutcome {
     /// The other shards' primaries elected the replica, so it is primary already.
     WonVote,
     /// The replica raised its Redis Cluster epoch without an election. It still has to take over as the shard's primary.
@@ -78,12 +78,12 @@ impl LocalMember {
         &mut self,
         cache: &StoredRecord<Cache>,
         shard: &Shard,
-    ) -> Result<ClusterMembershipProgress, ReconcileError> {
+    ) -> Result<ClusterModeReconcileOutcome, ReconcileError> {
         let Some(engine) = &mut self.engine else {
-            return Ok(ClusterMembershipProgress::Joins);
+            return Ok(ClusterModeReconcileOutcome::Joins);
         };
         let CacheServerProcess::Redis(redis) = &engine.server else {
-            return Ok(ClusterMembershipProgress::Joins);
+            return Ok(ClusterModeReconcileOutcome::Joins);
         };
         let record = &cache.record;
         let nodes = redis.client().cluster_nodes().await?;
@@ -123,7 +123,7 @@ impl LocalMember {
         };
         if let Some(step) = decide_cluster(&facts) {
             self.do_cluster_step(cache, &nodes, step).await?;
-            return Ok(ClusterMembershipProgress::Busy);
+            return Ok(ClusterModeReconcileOutcome::Busy);
         }
         let served = serves_all(redis.client()).await?;
         self.uncovered = !served;
@@ -133,12 +133,12 @@ impl LocalMember {
             // Check only whether the server has its assigned role, not whether it knows all slots' owners. A replica whose primary
             // is gone may know no owner of its slots, yet may have to take over.
             return Ok(if has_its_role(&facts) {
-                ClusterMembershipProgress::Formed
+                ClusterModeReconcileOutcome::Formed
             } else {
-                ClusterMembershipProgress::Joins
+                ClusterModeReconcileOutcome::Joins
             });
         }
-        Ok(ClusterMembershipProgress::Joins)
+        Ok(ClusterModeReconcileOutcome::Joins)
     }
 
     async fn do_cluster_step(
@@ -160,7 +160,7 @@ impl LocalMember {
         if let Some(how) = promotion {
             if how == ReplicaPromotionMode::TakeOver
                 && (!self.is_designated_primary(cache).await?
-                    || self.raise_epoch().await? == ReplicaEpochOutcome::WonVote)
+                    || self.raise_epoch().await? == ClusterEpochBumpOutcome::WonVote)
             {
                 return Ok(());
             }
@@ -263,7 +263,7 @@ impl LocalMember {
     /// `TAKEOVER` raises the epoch only if the replica's own epoch is not the highest known. The replica may be at the highest
     /// itself, and a primary may have raised its own just before it died. So a vote raises the cluster's epoch first, then the
     /// replica's follows. Source: `clusterBumpConfigEpochWithoutConsensus` of Redis 7, and what it was seen to do.
-    async fn raise_epoch(&self) -> Result<ReplicaEpochOutcome, ReconcileError> {
+    async fn raise_epoch(&self) -> Result<ClusterEpochBumpOutcome, ReconcileError> {
         let Some(redis) = self.engine.as_ref().and_then(RunningEngine::redis) else {
             return Err(ReconcileError::Host(String::from("the engine has ended")));
         };
@@ -278,10 +278,10 @@ impl LocalMember {
         }
         let is_raised = client.raise_own_epoch().await?;
         if client.info().await?.replica.is_none() {
-            return Ok(ReplicaEpochOutcome::WonVote);
+            return Ok(ClusterEpochBumpOutcome::WonVote);
         }
         if is_raised {
-            return Ok(ReplicaEpochOutcome::ToTakeOver);
+            return Ok(ClusterEpochBumpOutcome::ToTakeOver);
         }
         Err(ReconcileError::Host(String::from(
             "the cluster's epoch did not increase: the replica cannot take over yet",

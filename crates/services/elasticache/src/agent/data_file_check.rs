@@ -17,7 +17,7 @@ use quorate_integrity::{AofDurableExtent, damage_in_save, has_checksum, saved_at
 
 use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::member_state::{LocalMember, millis};
-use crate::agent::primary_data_loss::PreserveDataRequest;
+use crate::agent::primary_data_loss::PrimaryDataLossRequest;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::failover::{FORGOTTEN_LOST_MS, is_watched};
 use crate::events;
@@ -145,7 +145,9 @@ impl LocalMember {
             record.state == MemberLifecycleState::Running && !self.paths()?.rdb().exists();
         let has_successor = cache.settings.durable().is_none()
             && (is_damaged || is_empty)
-            && self.ask_replicas(shard, PreserveDataRequest::Succeed).await;
+            && self
+                .ask_replicas(shard, PrimaryDataLossRequest::Succeed)
+                .await;
         Ok(is_damaged || has_successor)
     }
 

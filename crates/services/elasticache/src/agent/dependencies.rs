@@ -26,9 +26,9 @@ use quorate_region::transport::RpcClient;
 use quorate_wire::sigv4::login_token::LoginTokenChecker;
 
 use crate::agent::assignment::MemberId;
-use crate::agent::memory_limit::host_memory;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::scrub::LastMemberScrub;
+use crate::agent::serverless_memory_limit::host_memory;
 use crate::decide::cluster_mode::bus_port;
 use crate::events;
 use crate::model::{

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_cache_front::{EcpuMeter, SETTLE_COMMAND, ServerlessFrontSettings};
-use quorate_control::CacheClusterTopology;
+use quorate_control::CacheDiscoveryNodeList;
 use quorate_engines::EngineError;
 use quorate_engines::redis::RedisClient;
 use tokio::task::JoinSet;
@@ -29,7 +29,7 @@ impl LocalMember {
     pub(crate) fn serverless_proxy_settings(
         &self,
         cache: &Cache,
-        reported: Option<&CacheClusterTopology>,
+        reported: Option<&CacheDiscoveryNodeList>,
     ) -> Option<ServerlessFrontSettings> {
         let settings = cache.settings.serverless.as_ref()?;
         let own = cache.endpoint.on(self.host.config.endpoint_address);

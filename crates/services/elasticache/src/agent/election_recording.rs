@@ -7,7 +7,7 @@ use quorate_control::{CatalogError, Endpoint, StoredRecord, Txn};
 
 use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::decide::endpoints::{EndpointTargetState, ObservedMemberStates, decide_endpoints};
+use crate::decide::endpoints::{ObservedMemberStates, ObservedServerState, decide_endpoints};
 use crate::events;
 use crate::model::{Cache, MemberNumber, ShardNumber};
 
@@ -45,7 +45,7 @@ impl SharedAgentContext {
             return Ok(());
         };
         let mut txn = Txn::new().replace(&read, &record);
-        let sights = ObservedMemberStates::from([((number, old), EndpointTargetState::Away)]);
+        let sights = ObservedMemberStates::from([((number, old), ObservedServerState::Away)]);
         let endpoints = self.catalog.view().list::<Endpoint>()?;
         let endpoints: BTreeMap<_, _> = endpoints.into_iter().map(|e| (e.id.clone(), e)).collect();
         let present = endpoints

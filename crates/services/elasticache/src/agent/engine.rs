@@ -10,7 +10,7 @@ use quorate_engines::redis::{RedisAclUsers, RedisServerInfo, RedisTlsMode, Runni
 use quorate_engines::{EngineExitKind, EngineProcess};
 
 use crate::agent::front_proxy::RunningFrontProxy;
-use crate::agent::memory_limit::AppliedMemoryLimit;
+use crate::agent::serverless_memory_limit::AppliedMemoryLimit;
 use crate::agent::sync_replication::SyncReplicationState;
 use crate::decide::data_completeness::{becomes_whole, may_be_promoted};
 use crate::model::Durability;

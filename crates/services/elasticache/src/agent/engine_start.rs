@@ -8,7 +8,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
 use quorate_engines::memcached::{MemcachedConfig, MemcachedServer};
 use quorate_engines::redis::{
-    AofSyncPolicy, RedisAclUsers, RedisClusterSettings, RedisConfig, RedisOptionalFeatures,
+    AofSyncPolicy, RedisAclUsers, RedisClusterSettings, RedisConfig, RedisFeatureConfig,
     RedisServer,
 };
 use quorate_engines::{CgroupLimits, EngineError};
@@ -17,10 +17,10 @@ use crate::agent::engine::{CacheServerProcess, PRIORITY, RunningEngine, priority
 use crate::agent::front_proxy::inner_tls;
 use crate::agent::marker_file::MemberMarkerFile;
 use crate::agent::member_state::LocalMember;
-use crate::agent::memory_limit::AppliedMemoryLimit;
-use crate::agent::primary_data_loss::PreserveDataRequest;
+use crate::agent::primary_data_loss::PrimaryDataLossRequest;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::restore::{initial_snapshot, lift_memory_limit};
+use crate::agent::serverless_memory_limit::AppliedMemoryLimit;
 use crate::agent::start_failures::error_summary;
 use crate::agent::sync_replication::SyncReplicationState;
 use crate::agent::{desired_config, memcached_admin};
@@ -58,7 +58,7 @@ impl LocalMember {
         self.note_end(is_whole && durable.is_some(), has_epoch)?;
         let leads = primary.is_none() && shard.writer() == Some(self.id.member);
         if shard.primary == Some(self.id.member) && !is_whole {
-            self.ask_replicas(shard, PreserveDataRequest::Keep).await;
+            self.ask_replicas(shard, PrimaryDataLossRequest::Keep).await;
         }
         let restores = initial_snapshot(&cache.record, record, leads);
         if let Some(name) = restores
@@ -138,8 +138,8 @@ impl LocalMember {
         self.note_started(cache, listen, record.restarts).await
     }
 
-    fn extras(&self, cache: &Cache) -> Result<RedisOptionalFeatures, ReconcileError> {
-        Ok(RedisOptionalFeatures {
+    fn extras(&self, cache: &Cache) -> Result<RedisFeatureConfig, ReconcileError> {
+        Ok(RedisFeatureConfig {
             is_fronted: self.needs_front(cache)?,
             log_sync: cache.settings.durable().map(|durability| match durability {
                 Durability::Sync => AofSyncPolicy::Always,
@@ -176,7 +176,7 @@ impl LocalMember {
         listen: SocketAddr,
         directives: &[ConfigDirective],
         primary: Option<SocketAddr>,
-        mut extras: RedisOptionalFeatures,
+        mut extras: RedisFeatureConfig,
     ) -> Result<
         (
             CacheServerProcess,
@@ -278,7 +278,7 @@ impl LocalMember {
         listen: SocketAddr,
         directives: &[ConfigDirective],
         primary: Option<SocketAddr>,
-        extras: RedisOptionalFeatures,
+        extras: RedisFeatureConfig,
     ) -> Result<(CacheServerProcess, Option<RedisAclUsers>), ReconcileError> {
         let settings = &cache.settings;
         let missing = || missing(settings.engine, &settings.engine_version);

@@ -6,7 +6,7 @@
 use std::io;
 use std::sync::Arc;
 
-use quorate_cache_front::memcached::DiscoveryNodes;
+use quorate_cache_front::memcached_discovery::DiscoveryNodes;
 use quorate_cache_front::{
     CacheProtocol, FrontProxy, FrontSettings, ServerlessFrontSettings, TlsIdentity,
 };

@@ -7,7 +7,7 @@ use crate::agent::member_state::{LocalMember, millis};
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::events;
 use crate::model::{
-    Cache, DesiredCacheState, MemberLifecycleState, Shard, ShardMember as MemberRecord,
+    Cache, CacheRunIntent, MemberLifecycleState, Shard, ShardMember as MemberRecord,
 };
 
 impl LocalMember {
@@ -29,7 +29,7 @@ impl LocalMember {
         let is_to_end = engine.started != record.restarts
             || record.state == MemberLifecycleState::Leaving
             || cache.record.desired
-                == DesiredCacheState::Deleted {
+                == CacheRunIntent::Deleted {
                     final_snapshot: None,
                 };
         let is_spare = shard.primary != Some(self.id.member) || engine.durable.is_some();

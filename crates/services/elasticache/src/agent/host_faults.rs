@@ -12,7 +12,7 @@ use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::in_sync_replicas::responsive;
 use crate::decide::unhealthy_host_primary::{
-    ReplicaHealthCounts, UnhealthyPrimaryAction, decide_withdrawal,
+    ReplicaHealthCounts, UnhealthyHostPrimaryAction, decide_withdrawal,
 };
 use crate::events;
 use crate::model::{Cache, ReportedEngineState, Shard};
@@ -56,9 +56,9 @@ impl LocalMember {
             return false;
         }
         match self.withdrawal(shard).await {
-            UnhealthyPrimaryAction::Keep => return true,
-            UnhealthyPrimaryAction::Freeze if self.freeze_until_return().await => return true,
-            UnhealthyPrimaryAction::Freeze | UnhealthyPrimaryAction::Kill => {}
+            UnhealthyHostPrimaryAction::Keep => return true,
+            UnhealthyHostPrimaryAction::Freeze if self.freeze_until_return().await => return true,
+            UnhealthyHostPrimaryAction::Freeze | UnhealthyHostPrimaryAction::Kill => {}
         }
         if let Some(engine) = &self.engine {
             tracing::warn!(member = %self.id.folder(), "a cache engine is killed, as its node has withdrawn");
@@ -75,31 +75,31 @@ impl LocalMember {
 
     /// Decides whether a host that has declared itself unhealthy kills, freezes or keeps this cache server. Only a primary without
     /// an append-only file is spared.
-    async fn withdrawal(&mut self, shard: &Shard) -> UnhealthyPrimaryAction {
+    async fn withdrawal(&mut self, shard: &Shard) -> UnhealthyHostPrimaryAction {
         let in_memory = self
             .engine
             .as_ref()
             .filter(|engine| engine.durable.is_none());
         let Some(redis) = in_memory.and_then(|engine| engine.redis()) else {
-            return UnhealthyPrimaryAction::Kill;
+            return UnhealthyHostPrimaryAction::Kill;
         };
         // An engine that does not answer may hang on its disk, and must make way for a failover.
         let Ok(Ok(info)) = tokio::time::timeout(ANSWER_WAIT, redis.client().info()).await else {
-            return UnhealthyPrimaryAction::Kill;
+            return UnhealthyHostPrimaryAction::Kill;
         };
         if info.replica.is_some() {
-            return UnhealthyPrimaryAction::Kill;
+            return UnhealthyHostPrimaryAction::Kill;
         }
         let withdrawal = decide_withdrawal(ReplicaHealthCounts {
             placed: shard.replicas().count(),
             connected: info.followers.len(),
             responsive: responsive(shard, &info.followers).len(),
         });
-        if withdrawal == UnhealthyPrimaryAction::Keep {
+        if withdrawal == UnhealthyHostPrimaryAction::Keep {
             self.last_copy_at = Some(Instant::now());
         }
         if self.last_copy_at.is_some_and(|at| at.elapsed() < CATCH_UP) {
-            return UnhealthyPrimaryAction::Keep;
+            return UnhealthyHostPrimaryAction::Keep;
         }
         withdrawal
     }

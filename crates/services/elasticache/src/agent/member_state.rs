@@ -16,7 +16,7 @@ use quorate_engines::{EngineError, EngineExitKind};
 use quorate_folders::EncryptedFolder;
 
 use crate::agent::assignment::MemberId;
-use crate::agent::cluster_mode::ClusterModeState;
+use crate::agent::cluster_mode::RedisClusterReconcileState;
 use crate::agent::data_file_check::DataFileIntegrity;
 use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::engine::{CacheServerProcess, RunningEngine};
@@ -32,7 +32,7 @@ use crate::decide::failover::is_watched;
 use crate::decide::member::{MemberStep, MemberStepInputs, ObservedEngineState};
 use crate::decide::restart_staggering::restart_delay;
 use crate::model::{
-    Cache, CacheKind, DesiredCacheState, MemberLifecycleState, MemberReport, ReportedEngineState,
+    Cache, CacheKind, CacheRunIntent, MemberLifecycleState, MemberReport, ReportedEngineState,
     Shard, ShardMember as MemberRecord,
 };
 
@@ -70,7 +70,7 @@ pub(crate) struct LocalMember {
     /// Since when at least one replica has been replicating from this member's engine.
     followed_since: Option<Instant>,
     pub(crate) last_report: Option<MemberReport>,
-    pub(crate) cluster: ClusterModeState,
+    pub(crate) cluster: RedisClusterReconcileState,
     pub(crate) death_watch: PrimaryDeathDetector,
     pub(crate) measured: MetricsSamplerState,
     pub(crate) log_state: DataFileIntegrity,
@@ -112,7 +112,7 @@ impl LocalMember {
             due_since: None,
             followed_since: None,
             last_report: None,
-            cluster: ClusterModeState::default(),
+            cluster: RedisClusterReconcileState::default(),
         }
     }
 
@@ -136,7 +136,7 @@ impl LocalMember {
         self.contradicts_since = None;
         self.due_since = None;
         self.followed_since = None;
-        self.cluster = ClusterModeState::default();
+        self.cluster = RedisClusterReconcileState::default();
         self.death_watch = PrimaryDeathDetector::default();
     }
 
@@ -217,7 +217,7 @@ impl LocalMember {
             leaving: record.state == MemberLifecycleState::Leaving
                 || matches!(
                     cache.record.desired,
-                    DesiredCacheState::Deleted {
+                    CacheRunIntent::Deleted {
                         final_snapshot: None
                     }
                 ),
@@ -386,7 +386,7 @@ impl LocalMember {
         &mut self,
         cache: &StoredRecord<Cache>,
     ) -> Result<MemberReconcileOutcome, ReconcileError> {
-        if matches!(cache.record.desired, DesiredCacheState::Deleted { .. }) {
+        if matches!(cache.record.desired, CacheRunIntent::Deleted { .. }) {
             self.discard(&DisposalReason::UserAsked).await?;
             let deleted = self.retired().delete_all_of(&self.owner());
             deleted.map_err(EngineError::io("remove the retired copies"))?;

@@ -25,7 +25,6 @@ mod main_loop;
 mod marker_file;
 mod member_state;
 mod memcached_admin;
-mod memory_limit;
 mod metrics;
 mod primary_data_loss;
 mod primary_death;
@@ -37,6 +36,7 @@ mod restore;
 mod retired_copy_snapshot;
 mod scrub;
 mod sentinel;
+mod serverless_memory_limit;
 mod snapshot;
 mod start_failures;
 mod steady_state;
@@ -47,9 +47,9 @@ pub use assignment::member_folder;
 pub use dependencies::{AgentConfig, InstalledEngines, SharedAgentContext};
 pub use log_delivery::{CacheLogReader, MemberLogSource};
 pub use main_loop::run_agent;
-pub use primary_data_loss::{PreserveDataRequest, REPLICA_METHOD};
+pub use primary_data_loss::{PrimaryDataLossRequest, REPLICA_METHOD};
 pub use retired_copy_snapshot::RETIRED_SNAPSHOT_METHOD;
-pub use scrub::{COPY_METHOD, LastMemberScrub, MemberCopyInspection};
+pub use scrub::{COPY_METHOD, LastMemberScrub, MemberCopyStatus};
 
 /// The account of clients that ask Sentinels where primaries and replicas are.
 pub use quorate_engines::sentinel::CLIENT_ACCOUNT as SENTINEL_CLIENT;

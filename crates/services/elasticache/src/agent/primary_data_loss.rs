@@ -16,7 +16,7 @@ use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::model::{MemberLifecycleState, Shard};
 
-/// The RPC method. It takes a replica's [folder](super::member_folder) and a [`PreserveDataRequest`], and returns whether that has keys.
+/// The RPC method. It takes a replica's [folder](super::member_folder) and a [`PrimaryDataLossRequest`], and returns whether that has keys.
 pub const REPLICA_METHOD: &str = "cache.lacking-primary";
 /// A replica that takes longer keeps its last save. The cache is down meanwhile.
 const SAVE_WAIT: Duration = Duration::from_secs(20);
@@ -25,7 +25,7 @@ const ANSWER_WAIT: Duration = Duration::from_secs(2);
 
 /// A primary's request to a replica.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub enum PreserveDataRequest {
+pub enum PrimaryDataLossRequest {
     /// Save your keys, and keep that file until it is retired.
     Keep,
     /// The primary's files are damaged or gone. If you have any keys, count as complete, and so as a successor.
@@ -36,7 +36,7 @@ pub(super) fn route(host: &Arc<SharedAgentContext>, router: &mut RpcRouter) {
     let host = host.clone();
     router.on(
         REPLICA_METHOD,
-        move |_: AuthenticatedRpcCaller, (folder, request): (String, PreserveDataRequest)| {
+        move |_: AuthenticatedRpcCaller, (folder, request): (String, PrimaryDataLossRequest)| {
             let host = host.clone();
             async move {
                 host.obey_primary(&folder, request)
@@ -51,7 +51,7 @@ impl SharedAgentContext {
     async fn obey_primary(
         &self,
         folder: &str,
-        request: PreserveDataRequest,
+        request: PrimaryDataLossRequest,
     ) -> Result<bool, ReconcileError> {
         let Some(id) = self.placed()?.into_iter().find(|it| it.folder() == folder) else {
             return Ok(false);
@@ -64,10 +64,10 @@ impl SharedAgentContext {
             return Ok(false);
         }
         match request {
-            PreserveDataRequest::Succeed => {
+            PrimaryDataLossRequest::Succeed => {
                 self.successors.send_if_modified(|all| all.insert(id));
             }
-            PreserveDataRequest::Keep => {
+            PrimaryDataLossRequest::Keep => {
                 let until = Instant::now() + SAVE_WAIT;
                 if cache.record.settings.durable().is_none() && !client.info().await?.saving {
                     client.background_save().await?;
@@ -84,7 +84,11 @@ impl SharedAgentContext {
 
 impl LocalMember {
     /// Sends a request to each replica that has run. Returns whether any has keys. One that is down keeps its files when it starts.
-    pub(super) async fn ask_replicas(&self, shard: &Shard, request: PreserveDataRequest) -> bool {
+    pub(super) async fn ask_replicas(
+        &self,
+        shard: &Shard,
+        request: PrimaryDataLossRequest,
+    ) -> bool {
         let replicas = shard
             .replicas()
             .filter(|(_, it)| it.state == MemberLifecycleState::Running);

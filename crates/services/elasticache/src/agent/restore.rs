@@ -15,7 +15,7 @@ use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::memory_fit::is_within_limit;
 use crate::decide::snapshot::decide_source;
 use crate::model::{
-    Cache, CacheStatus, DesiredCacheState, MemberLifecycleState, ReportedEngineState, Shard,
+    Cache, CacheRunIntent, CacheStatus, MemberLifecycleState, ReportedEngineState, Shard,
     ShardMember as MemberRecord, Snapshot,
 };
 use crate::offerings::ConfigDirective;
@@ -117,7 +117,7 @@ impl LocalMember {
         record: &MemberRecord,
     ) -> bool {
         let waits = cache.status == CacheStatus::RestoreFailed
-            && cache.desired == DesiredCacheState::Running
+            && cache.desired == CacheRunIntent::Running
             && record.state == MemberLifecycleState::Placed
             && self.engine.is_none();
         if waits {

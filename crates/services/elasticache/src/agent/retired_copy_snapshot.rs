@@ -10,7 +10,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn};
 use quorate_disposal::{CopyOwner, DisposalReason, RetiredCopyStore};
 use quorate_engines::redis::{
-    RedisConfig, RedisOptionalFeatures, RedisPaths, RedisServer, RedisTlsMode, SLOTS,
+    RedisConfig, RedisFeatureConfig, RedisPaths, RedisServer, RedisTlsMode, SLOTS,
 };
 use quorate_engines::{CgroupLimits, EngineError, blocking};
 use quorate_folders::EncryptedFolder;
@@ -131,7 +131,7 @@ impl SharedAgentContext {
             hides_config: false,
             inner_password: cache.inner_password.clone(),
             parameters: databases.map(|it| (it.name, it.value)).collect(),
-            extras: RedisOptionalFeatures {
+            extras: RedisFeatureConfig {
                 is_fronted: true,
                 log_sync: None,
                 module: host.install.json_module(),

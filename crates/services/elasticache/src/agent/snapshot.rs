@@ -25,7 +25,7 @@ use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::{engine, memcached_admin};
 use crate::model::{
-    Cache, CacheKind, DesiredCacheState, QueuedCacheOperation, Shard, Snapshot, SnapshotStatus,
+    Cache, CacheKind, CacheRunIntent, QueuedCacheOperation, Shard, Snapshot, SnapshotStatus,
 };
 
 /// The timeout for writing an RDB file. It covers a background save that is already in progress, and then the snapshot's own.
@@ -120,11 +120,11 @@ impl LocalMember {
         cache: &Cache,
     ) -> Result<Option<(StoredRecord<Snapshot>, u32)>, CatalogError> {
         let name = match (&cache.desired, cache.orders.first()) {
-            (DesiredCacheState::Deleted { final_snapshot }, _) => final_snapshot.as_ref(),
-            (DesiredCacheState::Running, Some(QueuedCacheOperation::Snapshot { name, .. })) => {
+            (CacheRunIntent::Deleted { final_snapshot }, _) => final_snapshot.as_ref(),
+            (CacheRunIntent::Running, Some(QueuedCacheOperation::Snapshot { name, .. })) => {
                 Some(name)
             }
-            (DesiredCacheState::Running, _) => None,
+            (CacheRunIntent::Running, _) => None,
         };
         let Some(name) = name else {
             return Ok(None);

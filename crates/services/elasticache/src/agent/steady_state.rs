@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use quorate_control::{MemberReconcileOutcome, StoredRecord};
 
-use crate::agent::cluster_mode::ClusterMembershipProgress;
+use crate::agent::cluster_mode::ClusterModeReconcileOutcome;
 use crate::agent::engine::{CacheServerProcess, PRIORITY, RunningEngine, priority};
 use crate::agent::marker_file::MemberMarkerFile;
 use crate::agent::member_state::{LocalMember, millis};
@@ -58,9 +58,9 @@ impl LocalMember {
             self.allow_votes(cache, shard).await?;
             self.keep_in_sync(cache, shard).await?;
             match reconciled {
-                ClusterMembershipProgress::Busy => return Ok(MemberReconcileOutcome::Done),
-                ClusterMembershipProgress::Joins => joins = true,
-                ClusterMembershipProgress::Formed => {}
+                ClusterModeReconcileOutcome::Busy => return Ok(MemberReconcileOutcome::Done),
+                ClusterModeReconcileOutcome::Joins => joins = true,
+                ClusterModeReconcileOutcome::Formed => {}
             }
         } else {
             self.note_lost_primary(cache);

@@ -27,13 +27,13 @@ use crate::offerings::ConfigDirective;
 /// How long a replica may delay the primary's writes while it is being added to the in-sync replicas.
 const JOIN_MAX: Duration = Duration::from_secs(1);
 
-type ReplicaNumbers = BTreeSet<MemberNumber>;
+type InSyncReplicaSet = BTreeSet<MemberNumber>;
 
 /// A durable cache member's synchronous replication state, kept while its engine runs.
 #[derive(Default)]
 pub(crate) struct SyncReplicationState {
     /// On a primary: the epoch and the in-sync replicas that it last wrote to the catalog.
-    recorded: Option<(Epoch, ReplicaNumbers)>,
+    recorded: Option<(Epoch, InSyncReplicaSet)>,
     /// The primary's count of full resyncs when its replicas' append-only files were last checked for completeness.
     full_copies: u64,
     /// On a replica: the epoch and the primary's address that were last given to its front proxy.
@@ -54,7 +54,7 @@ impl RunningEngine {
         }
     }
 
-    fn wait_for(&self, shard: &Shard, replicas: &ReplicaNumbers) {
+    fn wait_for(&self, shard: &Shard, replicas: &InSyncReplicaSet) {
         let members = replicas
             .iter()
             .filter_map(|number| shard.members.get(number));
@@ -179,9 +179,9 @@ impl LocalMember {
         &self,
         cache: &Cache,
         shard: &Shard,
-        replicas: ReplicaNumbers,
-        trusted: &ReplicaNumbers,
-    ) -> Result<ReplicaNumbers, ReconcileError> {
+        replicas: InSyncReplicaSet,
+        trusted: &InSyncReplicaSet,
+    ) -> Result<InSyncReplicaSet, ReconcileError> {
         let mut requested = Vec::new();
         for number in &replicas - trusted {
             if let Some(at) = shard.members[&number].address {
@@ -201,7 +201,7 @@ impl LocalMember {
         &mut self,
         cache: &StoredRecord<Cache>,
         shard: &Shard,
-        replicas: &ReplicaNumbers,
+        replicas: &InSyncReplicaSet,
     ) -> Result<bool, ReconcileError> {
         // Clear the cached in-sync set first. Unless the catalog write below is known to succeed, the next poll then repeats it.
         if let Some(engine) = &mut self.engine {

@@ -5,14 +5,14 @@ use quorate_control::{Catalog, EndpointAddress, Record, StoredRecord, Txn, retry
 use quorate_wire::query::QueryParams;
 use quorate_wire::request_parameters::QueryActionParams;
 
-use crate::api::region::ElastiCacheRegion;
+use crate::api::region::ElastiCacheApiDependencies;
 use crate::api::{ElastiCacheError, ErrorResourceKind, Result};
 use crate::model::CacheSettings;
 
 /// The context of one ElastiCache request: its region, account, action and parameters.
 #[derive(Clone)]
 pub(crate) struct RequestContext<'a> {
-    pub(crate) region: &'a ElastiCacheRegion,
+    pub(crate) region: &'a ElastiCacheApiDependencies,
     pub(crate) account: &'a AccountId,
     /// The request's `Host` header.
     pub(crate) called: Option<&'a str>,

@@ -8,7 +8,7 @@ use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
 use crate::api::{ElastiCacheError, Reply, RequestContext, Result};
-use crate::decide::memory_limit::capacity_of;
+use crate::decide::serverless_memory_limit::capacity_of;
 use crate::model::{CacheEngine, CacheSettings, HostEngineList};
 use crate::offerings::{
     AWS_FAMILIES, aws_version, can_substitute_for, default_group, engine_of_family, family_of,

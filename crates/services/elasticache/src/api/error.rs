@@ -9,7 +9,7 @@ use quorate_control::{CatalogError, ConflictAwareError};
 use quorate_kms::KeyUseError;
 use quorate_wire::error::{INTERNAL, ParameterError, UNAVAILABLE, absent, bad};
 use quorate_wire::error_table;
-use quorate_wire::query::QueryError;
+use quorate_wire::query::QueryParseError;
 use quorate_wire::xml::XmlElement;
 
 /// The kind of a resource.
@@ -37,7 +37,7 @@ pub enum ErrorResourceKind {
 
 error_table! {
     ElastiCacheError {
-        Query(error: QueryError) => (error.status(), error.code()), "{error}";
+        Query(error: QueryParseError) => (error.status(), error.code()), "{error}";
         Catalog(error: CatalogError) => if matches!(error, CatalogError::Unreadable { .. }) { INTERNAL } else { UNAVAILABLE }, "{error}";
         NotFound(kind: ErrorResourceKind, id: String) => not_found_code(*kind), "{}", not_found(*kind, id);
         AlreadyExists(kind: ErrorResourceKind, id: String) => bad(already_exists_code(*kind)), "{}", already_exists(*kind, id);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::marker_pagination::MarkerPageRequest;
-use quorate_wire::query::QueryError;
+use quorate_wire::query::QueryParseError;
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
 
@@ -25,24 +25,24 @@ const PARAMETERS_MAX: usize = 20;
 const SOURCES: [&str; 3] = ["user", "system", "engine-default"];
 
 /// A parameter group that was looked up by name: a stored one or a default one.
-pub(crate) struct ResolvedParameterGroup {
+pub(crate) struct StoredOrDefaultParameterGroup {
     pub(crate) name: String,
     pub(crate) family: String,
     /// The parameter group's catalog record; none for a default group, which is not stored.
     pub(crate) stored: Option<StoredRecord<ParameterGroup>>,
 }
 
-impl ResolvedParameterGroup {
-    fn of(stored: StoredRecord<ParameterGroup>) -> ResolvedParameterGroup {
-        ResolvedParameterGroup {
+impl StoredOrDefaultParameterGroup {
+    fn of(stored: StoredRecord<ParameterGroup>) -> StoredOrDefaultParameterGroup {
+        StoredOrDefaultParameterGroup {
             name: stored.id.clone(),
             family: stored.record.family.clone(),
             stored: Some(stored),
         }
     }
 
-    fn of_default((name, family): (String, String)) -> ResolvedParameterGroup {
-        ResolvedParameterGroup {
+    fn of_default((name, family): (String, String)) -> StoredOrDefaultParameterGroup {
+        StoredOrDefaultParameterGroup {
             name,
             family,
             stored: None,
@@ -148,7 +148,9 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
         revision,
         record: group,
     };
-    Ok(vec![ResolvedParameterGroup::of(stored).to_element(context)])
+    Ok(vec![
+        StoredOrDefaultParameterGroup::of(stored).to_element(context),
+    ])
 }
 
 /// `DescribeCacheParameterGroups`.
@@ -162,9 +164,9 @@ pub(crate) async fn describe_groups(context: &RequestContext<'_>) -> Reply {
                 .await?
                 .default_groups()
                 .into_iter();
-            let defaults = defaults.map(ResolvedParameterGroup::of_default);
+            let defaults = defaults.map(StoredOrDefaultParameterGroup::of_default);
             defaults
-                .chain(stored.into_iter().map(ResolvedParameterGroup::of))
+                .chain(stored.into_iter().map(StoredOrDefaultParameterGroup::of))
                 .collect()
         }
     };
@@ -193,7 +195,7 @@ pub(crate) async fn describe_defaults(context: &RequestContext<'_>) -> Reply {
     let page = MarkerPageRequest::read(&context.params)?;
     let family = context.params.required("CacheParameterGroupFamily")?;
     check_family(context, family).await?;
-    let group = ResolvedParameterGroup::of_default((String::new(), family.to_owned()));
+    let group = StoredOrDefaultParameterGroup::of_default((String::new(), family.to_owned()));
     let page = page.cut(values(&group), |(parameter, ..)| parameter.name.to_owned());
     let rows = page.into_result("Parameters", |(parameter, value, source)| {
         to_element(&group.family, parameter, &value, source)
@@ -206,7 +208,7 @@ pub(crate) async fn describe_defaults(context: &RequestContext<'_>) -> Reply {
 pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let given = given(context)?;
     if given.is_empty() {
-        return Err(QueryError::Missing(String::from("ParameterNameValues")).into());
+        return Err(QueryParseError::Missing(String::from("ParameterNameValues")).into());
     }
     change(context, |group| {
         for (name, value) in &given {
@@ -273,16 +275,16 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
 pub(crate) async fn find(
     context: &RequestContext<'_>,
     name: &str,
-) -> Result<ResolvedParameterGroup> {
+) -> Result<StoredOrDefaultParameterGroup> {
     let id = name.to_ascii_lowercase();
     let mut defaults = AvailableEngines::read(context)
         .await?
         .default_groups()
         .into_iter();
     if let Some(default) = defaults.find(|(name, _)| *name == id) {
-        return Ok(ResolvedParameterGroup::of_default(default));
+        return Ok(StoredOrDefaultParameterGroup::of_default(default));
     }
-    Ok(ResolvedParameterGroup::of(
+    Ok(StoredOrDefaultParameterGroup::of(
         context
             .find(ErrorResourceKind::ParameterGroup, name)
             .await?,
@@ -307,7 +309,7 @@ async fn check_family(context: &RequestContext<'_>, family: &str) -> Result<()> 
 
 /// Lists each parameter of the group's family, with its value and its source: `user` or `system`.
 fn values(
-    group: &ResolvedParameterGroup,
+    group: &StoredOrDefaultParameterGroup,
 ) -> Vec<(&'static ParameterDefinition, String, &'static str)> {
     let settings = group.stored.as_ref().map(|stored| &stored.record.settings);
     let of = |parameter: &'static ParameterDefinition| {

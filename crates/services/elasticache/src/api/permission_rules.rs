@@ -1,6 +1,6 @@
 //! The request parameters that name each action's resources. Source: the Service Authorization Reference for ElastiCache.
 
-use quorate_wire::query_authorization::ResourceParameterRule;
+use quorate_wire::query_resource_rules::ResourceParameterRule;
 
 use crate::api::model::{Op, member as m};
 

@@ -5,10 +5,10 @@ use quorate_control::{CatalogError, View};
 use quorate_kms::CallingService;
 use quorate_wire::call_permissions::condition_keys::{ConditionKey, elasticache as key};
 use quorate_wire::call_permissions::{
-    ExplicitAllowRequirement, RequiredContextLevel, RequiredPermission,
+    CallerAllowRequirement, RequiredContextLevel, RequiredPermission,
 };
 use quorate_wire::model::OperationEnum;
-use quorate_wire::query_authorization::{mentions, with_request_tags};
+use quorate_wire::query_resource_rules::{mentions, with_request_tags};
 
 use crate::api::cache::CacheInventory;
 use crate::api::model::{Op, member as m};
@@ -122,7 +122,7 @@ pub(super) async fn needs(
         let kind = ArnResourceKind::parse(word).unwrap_or(kind);
         let mut need = on(action, &context.arn(kind.word(), id));
         if matches!(used, IamResourceUse::Further(_)) {
-            need = need.demanding(ExplicitAllowRequirement::AllowIfStrict);
+            need = need.demanding(CallerAllowRequirement::AllowIfStrict);
         }
         if let Some(caches) = &caches {
             let tags = tags_of(context, caches, kind, id)?

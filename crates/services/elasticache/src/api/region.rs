@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use quorate_base::{DefaultBackupWindowHour, RegionName, ZoneName};
 use quorate_control::{Catalog, EndpointAllocator, EndpointHostPolicy};
-use quorate_wire::subnets::SubnetSource;
+use quorate_wire::subnet_group_layout::SubnetSource;
 
 /// The API's dependencies in one region.
-pub struct ElastiCacheRegion {
+pub struct ElastiCacheApiDependencies {
     /// The region's name.
     pub name: RegionName,
     /// The region's Availability Zones, in the order of their letters.

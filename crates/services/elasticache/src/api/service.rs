@@ -10,7 +10,7 @@ use quorate_wire::service::AwsService;
 
 use crate::api::dispatch::dispatch;
 use crate::api::model::member as m;
-use crate::api::region::ElastiCacheRegion;
+use crate::api::region::ElastiCacheApiDependencies;
 use crate::api::{ElastiCacheError, Reply, RequestContext, permissions};
 
 /// Engines, families, windows, and the names that ElastiCache stores in lower case. `UserName` is a login, and keeps its case.
@@ -27,7 +27,7 @@ const CASELESS: &[&str] = &[
 /// ElastiCache, in all regions that a gateway serves.
 #[must_use]
 #[inline(never)]
-pub fn elasticache_service(regions: Vec<ElastiCacheRegion>) -> Arc<dyn AwsService> {
+pub fn elasticache_service(regions: Vec<ElastiCacheApiDependencies>) -> Arc<dyn AwsService> {
     Arc::new(QueryDispatcher::<ElastiCacheApi>::new(regions))
 }
 
@@ -39,19 +39,19 @@ impl QueryServiceSpec for ElastiCacheApi {
     const NAMESPACE: &'static str = "http://elasticache.amazonaws.com/doc/2015-02-02/";
     const CASELESS: &'static [&'static str] = CASELESS;
     type Op = super::model::Op;
-    type Region = ElastiCacheRegion;
+    type Region = ElastiCacheApiDependencies;
     type Error = ElastiCacheError;
 
-    fn name(region: &ElastiCacheRegion) -> &RegionName {
+    fn name(region: &ElastiCacheApiDependencies) -> &RegionName {
         &region.name
     }
 
-    async fn perform(request: QueryCall<'_, ElastiCacheRegion>) -> Reply {
+    async fn perform(request: QueryCall<'_, ElastiCacheApiDependencies>) -> Reply {
         dispatch(request.action, &context(request)).await
     }
 
     async fn needs(
-        request: QueryCall<'_, ElastiCacheRegion>,
+        request: QueryCall<'_, ElastiCacheApiDependencies>,
         depth: RequiredContextLevel,
     ) -> Result<Vec<RequiredPermission>, ElastiCacheError> {
         permissions::needs(&context(request), depth).await
@@ -62,7 +62,7 @@ impl QueryServiceSpec for ElastiCacheApi {
     }
 }
 
-fn context(request: QueryCall<'_, ElastiCacheRegion>) -> RequestContext<'_> {
+fn context(request: QueryCall<'_, ElastiCacheApiDependencies>) -> RequestContext<'_> {
     RequestContext {
         region: request.region,
         account: request.account,

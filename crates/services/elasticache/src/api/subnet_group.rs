@@ -2,8 +2,8 @@
 
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::marker_pagination::MarkerPageRequest;
-use quorate_wire::query::QueryError;
-use quorate_wire::subnets::{OWN_VPC, SubnetGroupLayout, one_in_each, spread};
+use quorate_wire::query::QueryParseError;
+use quorate_wire::subnet_group_layout::{OWN_VPC, SubnetGroupSubnets, one_in_each, spread};
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
 
@@ -26,9 +26,9 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
         params.required("CacheSubnetGroupName")?,
     )?;
     let description = params.required("CacheSubnetGroupDescription")?.to_owned();
-    let SubnetGroupLayout { subnets, vpc } = subnets(context)
+    let SubnetGroupSubnets { subnets, vpc } = subnets(context)
         .await?
-        .ok_or_else(|| QueryError::Missing(String::from("SubnetIds")))?;
+        .ok_or_else(|| QueryParseError::Missing(String::from("SubnetIds")))?;
     let group = SubnetGroup {
         description,
         subnets,
@@ -155,7 +155,7 @@ async fn stored(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord
 }
 
 /// The subnets of the request, with their zones.
-async fn subnets(context: &RequestContext<'_>) -> Result<Option<SubnetGroupLayout>> {
+async fn subnets(context: &RequestContext<'_>) -> Result<Option<SubnetGroupSubnets>> {
     let Some(given) = context.params.texts("SubnetIds", "SubnetIdentifier") else {
         return Ok(None);
     };

@@ -11,7 +11,7 @@ use crate::decide::cluster_takeover::decide_takeover;
 use crate::decide::slot_assignment::decide_slots;
 use crate::decide::status_transitions::unsettled;
 use crate::model::{
-    Cache, DesiredCacheState, MemberLifecycleState, MemberNumber, QueuedCacheOperation, Shard,
+    Cache, CacheRunIntent, MemberLifecycleState, MemberNumber, QueuedCacheOperation, Shard,
     ShardNumber, SlotRange,
 };
 
@@ -21,7 +21,7 @@ pub(crate) fn plan_cluster(
     stored: &StoredRecord<Cache>,
 ) -> Option<PlannedCatalogChange> {
     let cache = &stored.record;
-    if !cache.settings.cluster_mode || cache.desired != DesiredCacheState::Running {
+    if !cache.settings.cluster_mode || cache.desired != CacheRunIntent::Running {
         return None;
     }
     plan_takeover(world, stored)

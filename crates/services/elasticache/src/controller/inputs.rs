@@ -7,7 +7,7 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{CatalogError, DecodedTableCache, Endpoint, NodeRoster, StoredRecord, View};
 
 use crate::controller::ControllerConfig;
-use crate::decide::endpoints::{EndpointTargetState, ObservedMemberStates};
+use crate::decide::endpoints::{ObservedMemberStates, ObservedServerState};
 use crate::decide::failover::ShardMemberReports;
 use crate::decide::placement::PlacementCandidate;
 use crate::model::{
@@ -134,9 +134,9 @@ impl ControllerInputs {
                 };
                 let report = self.report(cache, at.0, at.1, member);
                 let sight = match report {
-                    _ if !self.roster.is_alive(node) => EndpointTargetState::Away,
-                    Some(report) => EndpointTargetState::of(&report),
-                    None => EndpointTargetState::Down,
+                    _ if !self.roster.is_alive(node) => ObservedServerState::Away,
+                    Some(report) => ObservedServerState::of(&report),
+                    None => ObservedServerState::Down,
                 };
                 sights.insert(at, sight);
             }

@@ -7,7 +7,7 @@ use crate::controller::failover::plan_test_failover;
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::{change, shard_name};
 use crate::controller::snapshots::plan_snapshot;
-use crate::decide::endpoints::EndpointTargetState;
+use crate::decide::endpoints::ObservedServerState;
 use crate::decide::failover::is_primary_gone;
 use crate::decide::memory_fit::memory_limit;
 use crate::decide::status_transitions::unsettled;
@@ -175,7 +175,7 @@ fn has_primaries(world: &ControllerInputs, cache: &Cache) -> bool {
     let sights = world.observed_states(cache);
     cache.topology.shards.iter().all(|(number, shard)| {
         let sight = shard.primary.and_then(|it| sights.get(&(*number, it)));
-        shard.coordinated.is_none() && sight == Some(&EndpointTargetState::Leads)
+        shard.coordinated.is_none() && sight == Some(&ObservedServerState::Leads)
     })
 }
 

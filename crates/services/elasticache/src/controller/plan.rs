@@ -14,13 +14,13 @@ use crate::controller::snapshots::{plan_daily, plan_restored, plan_snapshot};
 use crate::decide::placement::decide_placement;
 use crate::decide::status_transitions::decide_status;
 use crate::events::add_event;
-use crate::model::{Cache, DesiredCacheState, MemberNumber, Shard, ShardNumber};
+use crate::model::{Cache, CacheRunIntent, MemberNumber, Shard, ShardNumber};
 /// Plans the highest-priority catalog change that a cache needs; none if it needs no change.
 pub(crate) fn plan_cache(
     world: &ControllerInputs,
     stored: &StoredRecord<Cache>,
 ) -> Option<PlannedCatalogChange> {
-    if let DesiredCacheState::Deleted { final_snapshot } = &stored.record.desired {
+    if let CacheRunIntent::Deleted { final_snapshot } = &stored.record.desired {
         return match final_snapshot {
             Some(name) => plan_failover(world, stored)
                 .or_else(|| plan_takeover(world, stored))

@@ -7,11 +7,11 @@ use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::change;
 use crate::decide::automated_snapshots::{chosen_for_snapshots, decide_daily};
-use crate::decide::endpoints::EndpointTargetState;
+use crate::decide::endpoints::ObservedServerState;
 use crate::decide::snapshot::{SnapshotStep, decide_snapshot_step};
 use crate::events::add_event;
 use crate::model::{
-    Cache, CacheKind, CacheStatus, DesiredCacheState, MemberLifecycleState, MemberNumber,
+    Cache, CacheKind, CacheRunIntent, CacheStatus, MemberLifecycleState, MemberNumber,
     QueuedCacheOperation, ReportedEngineState, ShardNumber, Snapshot, SnapshotStatus,
     SnapshotTrigger,
 };
@@ -39,7 +39,7 @@ pub(crate) fn plan_snapshot(
     for ((shard, member), sight) in &mut sights {
         let report = world.reports(cache, *shard).remove(member);
         if report.is_some_and(|it| it.engine == ReportedEngineState::Down) {
-            *sight = EndpointTargetState::Away;
+            *sight = ObservedServerState::Away;
         }
     }
     let mut next = snapshot.record.clone();
@@ -60,7 +60,7 @@ pub(crate) fn plan_snapshot(
         SnapshotStep::Fail(why) => {
             next.status = SnapshotStatus::Failed;
             let mut message = format!("{}: {why}", outcome(stored, name, "failed"));
-            if cache.desired != DesiredCacheState::Running {
+            if cache.desired != CacheRunIntent::Running {
                 message.push_str(". The cache is not deleted");
             }
             Some(end(world, stored, snapshot, &next, &message))
@@ -103,16 +103,16 @@ fn end(
 fn ended(cache: &Cache, taken: bool) -> Cache {
     let mut cache = cache.clone();
     match (&cache.desired, taken) {
-        (DesiredCacheState::Running, _) => {
+        (CacheRunIntent::Running, _) => {
             cache.orders.remove(0);
         }
-        (DesiredCacheState::Deleted { .. }, true) => {
-            cache.desired = DesiredCacheState::Deleted {
+        (CacheRunIntent::Deleted { .. }, true) => {
+            cache.desired = CacheRunIntent::Deleted {
                 final_snapshot: None,
             };
         }
-        (DesiredCacheState::Deleted { .. }, false) => {
-            cache.desired = DesiredCacheState::Running;
+        (CacheRunIntent::Deleted { .. }, false) => {
+            cache.desired = CacheRunIntent::Running;
             cache.status = CacheStatus::Available;
         }
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::{
-    Catalog, Endpoint, NodeRoster, NodeSession, NodeSessions, StoredRecord, Txn,
+    Catalog, Endpoint, NodeRoster, NodeSessionStatus, NodeSessions, StoredRecord, Txn,
 };
 
 use self::region::{TestRegion, node};
@@ -20,7 +20,7 @@ use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::plan_cache;
 use crate::decide::fixture;
 use crate::model::{
-    Cache, CacheEngine, CacheKind, CacheStatus, DesiredCacheState, Event, HostEngineList,
+    Cache, CacheEngine, CacheKind, CacheRunIntent, CacheStatus, Event, HostEngineList,
     HostSentinelsReport, InstalledCacheVersion, MemberLifecycleState, MemberNumber, MemberReport,
     NodeSentinelAddresses, QueuedCacheOperation, ReplicationLink, ReportedEngineState,
     SentinelCacheView, ShardMember, ShardNumber, ShardSnapshotAttempt, Snapshot, SnapshotStatus,
@@ -213,7 +213,7 @@ async fn fewer_replicas_keep_the_primary_and_memcached_nodes_come_and_go() {
     region
         .change(|cache| {
             let added = ShardMember::requested(7200.into(), None, UnixMillis(0));
-            let mut nodes = crate::model::PendingNodeChange::default();
+            let mut nodes = crate::model::PendingMemcachedNodeChange::default();
             nodes.add.insert(MemberNumber(3), added);
             nodes.remove.push(MemberNumber(1));
             cache.pending.nodes = Some(nodes);
@@ -236,7 +236,7 @@ async fn a_deleted_cache_goes_once_its_members_are_gone() {
     region.settle().await;
     region
         .change(|cache| {
-            cache.desired = DesiredCacheState::Deleted {
+            cache.desired = CacheRunIntent::Deleted {
                 final_snapshot: None,
             }
         })

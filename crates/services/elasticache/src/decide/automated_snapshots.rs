@@ -3,8 +3,8 @@
 use quorate_base::{UnixMillis, daily_window_began};
 
 use crate::model::{
-    Cache, CacheStatus, DesiredCacheState, MemberNumber, QueuedCacheOperation, ShardNumber,
-    Snapshot, SnapshotStatus, SnapshotTrigger,
+    Cache, CacheRunIntent, CacheStatus, MemberNumber, QueuedCacheOperation, ShardNumber, Snapshot,
+    SnapshotStatus, SnapshotTrigger,
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -19,7 +19,7 @@ pub fn decide_daily(
     now: UnixMillis,
 ) -> Option<String> {
     let free = cache.status == CacheStatus::Available
-        && cache.desired == DesiredCacheState::Running
+        && cache.desired == CacheRunIntent::Running
         && cache.orders.is_empty()
         && cache.restore_from.is_none();
     if !free || !cache.has_snapshots() || cache.settings.snapshot_retention_days == 0 {
@@ -115,7 +115,8 @@ pub fn decide_upkeep(
 /// Whether the cache has a pending request for a snapshot of this name.
 fn is_taken_of(cache: &Cache, name: &str) -> bool {
     let ordered = |order: &QueuedCacheOperation| matches!(order, QueuedCacheOperation::Snapshot { name: n, .. } if n == name);
-    let last = matches!(&cache.desired, DesiredCacheState::Deleted { final_snapshot: Some(n) } if n == name);
+    let last =
+        matches!(&cache.desired, CacheRunIntent::Deleted { final_snapshot: Some(n) } if n == name);
     last || cache.orders.iter().any(ordered)
 }
 
@@ -190,7 +191,7 @@ mod tests {
             |c| c.settings.snapshot_retention_days = 0,
             |c| c.status = CacheStatus::Modifying,
             |c| {
-                c.desired = DesiredCacheState::Deleted {
+                c.desired = CacheRunIntent::Deleted {
                     final_snapshot: None,
                 }
             },
@@ -272,7 +273,7 @@ mod tests {
         assert_eq!(upkeep(Some(&cache)), SnapshotMaintenanceAction::Keep);
         cache.orders.clear();
         let final_snapshot = Some(String::from("s"));
-        cache.desired = DesiredCacheState::Deleted { final_snapshot };
+        cache.desired = CacheRunIntent::Deleted { final_snapshot };
         assert_eq!(upkeep(Some(&cache)), SnapshotMaintenanceAction::Keep);
     }
 }

@@ -14,7 +14,8 @@ use quorate_engines::redis::{NodesConfPrimaryState, RedisClusterNode, RedisClust
 
 use crate::decide::slot_assignment::{covers, without};
 use crate::model::{
-    CacheTopology, MemberLifecycleState, MemberNumber, Shard, ShardMember, ShardNumber, SlotRange,
+    CacheShardLayout, MemberLifecycleState, MemberNumber, Shard, ShardMember, ShardNumber,
+    SlotRange,
 };
 
 /// How long a crashed primary waits for the Redis Cluster to elect a replacement, before it restarts as primary itself.
@@ -38,7 +39,7 @@ pub fn bus_port(port: u16) -> u16 {
 #[derive(Debug, Clone, Copy)]
 pub struct ClusterModeInputs<'a> {
     /// The cache's shards, as the catalog records them.
-    pub topology: &'a CacheTopology,
+    pub topology: &'a CacheShardLayout,
     /// Whether the Redis Cluster is being created, so that no node has slots yet.
     pub forming: bool,
     /// This cache node's shard, and its number in the shard.
@@ -146,7 +147,7 @@ pub fn is_primary_lost(nodes: &[RedisClusterNode]) -> bool {
 
 /// Whether this server knows every cluster node that the catalog lists with a server.
 #[must_use]
-pub fn knows_all(topology: &CacheTopology, nodes: &[RedisClusterNode]) -> bool {
+pub fn knows_all(topology: &CacheShardLayout, nodes: &[RedisClusterNode]) -> bool {
     let mut members = members_with_engine(topology);
     members.all(|at| nodes.iter().any(|n| n.address == Some(at) && !n.handshake))
 }
@@ -431,7 +432,7 @@ fn count_slots(node: &RedisClusterNode) -> usize {
 }
 
 /// The addresses of the members that have an engine and are not being removed.
-fn members_with_engine(topology: &CacheTopology) -> impl Iterator<Item = SocketAddr> {
+fn members_with_engine(topology: &CacheShardLayout) -> impl Iterator<Item = SocketAddr> {
     let members = topology.shards.values().flat_map(|s| s.members.values());
     let stay = members.filter(|member| member.state != MemberLifecycleState::Leaving);
     stay.filter_map(|member| member.address)

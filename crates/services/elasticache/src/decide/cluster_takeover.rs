@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use super::promotion_safety::{ServerDataIntegrity, may_promote, witnesses};
 use crate::decide::failover::{ShardMemberReports, is_primary_gone, saw_death};
 use crate::model::{
-    CacheTopology, MemberLifecycleState, MemberNumber, MemberReport, ReplicationLink,
+    CacheShardLayout, MemberLifecycleState, MemberNumber, MemberReport, ReplicationLink,
     ReportedEngineState, Shard, ShardNumber,
 };
 
@@ -32,7 +32,7 @@ pub type ReportsByShard = BTreeMap<ShardNumber, ShardMemberReports>;
 /// the primary returns.
 #[must_use]
 pub fn decide_takeover(
-    topology: &CacheTopology,
+    topology: &CacheShardLayout,
     reports: &ReportsByShard,
     is_durable: bool,
 ) -> Option<(ShardNumber, Option<MemberNumber>)> {
@@ -218,7 +218,7 @@ mod tests {
             (second, replica(10, false, true, true)),
             (MemberNumber(3), replica(99, false, true, true)),
         ]);
-        let decided = |topology: &CacheTopology, reports: &ShardMemberReports| {
+        let decided = |topology: &CacheShardLayout, reports: &ShardMemberReports| {
             decide_takeover(
                 topology,
                 &ReportsByShard::from([(shard, reports.clone())]),

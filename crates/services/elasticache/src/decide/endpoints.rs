@@ -10,17 +10,17 @@ use std::net::{IpAddr, SocketAddr};
 
 use quorate_base::{Epoch, RegionName};
 use quorate_control::{
-    CacheClusterTopology, Endpoint, EndpointAddress, EndpointProtocol, endpoint_name,
+    CacheDiscoveryNodeList, Endpoint, EndpointAddress, RelayedProtocol, endpoint_name,
 };
 
 use crate::model::{
-    Cache, CacheKind, DesiredCacheState, MemberLifecycleState, MemberNumber, MemberReport,
+    Cache, CacheKind, CacheRunIntent, MemberLifecycleState, MemberNumber, MemberReport,
     ReportedEngineState, Shard, ShardMember, ShardNumber,
 };
 
 /// The observed state of a cache node's server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EndpointTargetState {
+pub enum ObservedServerState {
     /// The cache node's host has stopped renewing its lease with the catalog's leader, and counts as down.
     Away,
     /// The cache node's host is up, but its server does not answer.
@@ -35,16 +35,16 @@ pub enum EndpointTargetState {
 }
 
 /// The observed states of a cache's members. A missing member's state is unknown, and earlier decisions about it stay.
-pub type ObservedMemberStates = BTreeMap<(ShardNumber, MemberNumber), EndpointTargetState>;
+pub type ObservedMemberStates = BTreeMap<(ShardNumber, MemberNumber), ObservedServerState>;
 
-impl EndpointTargetState {
+impl ObservedServerState {
     /// Derives a cache server's observed state from its agent's report.
     #[must_use]
-    pub fn of(report: &MemberReport) -> EndpointTargetState {
+    pub fn of(report: &MemberReport) -> ObservedServerState {
         match report.engine {
-            ReportedEngineState::Down | ReportedEngineState::Starting => EndpointTargetState::Down,
-            ReportedEngineState::Leading => EndpointTargetState::Leads,
-            ReportedEngineState::Following => EndpointTargetState::Follows {
+            ReportedEngineState::Down | ReportedEngineState::Starting => ObservedServerState::Down,
+            ReportedEngineState::Leading => ObservedServerState::Leads,
+            ReportedEngineState::Following => ObservedServerState::Follows {
                 linked: report.link.is_some_and(|link| link.up && !link.copying),
             },
         }
@@ -169,7 +169,7 @@ fn endpoint(at: EndpointAddress, targets: Vec<SocketAddr>, epoch: Epoch) -> Endp
         at,
         targets,
         epoch,
-        protocol: EndpointProtocol::Opaque,
+        protocol: RelayedProtocol::Opaque,
         cluster: None,
         draining: Vec::new(),
         direct: true,
@@ -193,7 +193,7 @@ fn main_endpoint(
         return Endpoint {
             // The proxies in front of the servers advertise the gateway's address to clients, so that all nodes report the same
             // one.
-            cluster: Some(CacheClusterTopology {
+            cluster: Some(CacheDiscoveryNodeList {
                 version: 1,
                 nodes: vec![at.on(gateway)],
                 names: Vec::new(),
@@ -203,7 +203,7 @@ fn main_endpoint(
     }
     if cache.kind == CacheKind::Memcached {
         return Endpoint {
-            protocol: EndpointProtocol::Memcached,
+            protocol: RelayedProtocol::Memcached,
             cluster: Some(configuration(cache, present, gateway)),
             // Connections must go through the gateway's relay, which answers Memcached's auto discovery requests.
             draining: Vec::new(),
@@ -229,8 +229,8 @@ fn writer(cache: &Cache) -> Option<SocketAddr> {
 
 /// The address of a cache node's server, if both the cache and the node should be running.
 fn serving(cache: &Cache, member: &ShardMember) -> Option<SocketAddr> {
-    let wanted = cache.desired == DesiredCacheState::Running
-        && member.state == MemberLifecycleState::Running;
+    let wanted =
+        cache.desired == CacheRunIntent::Running && member.state == MemberLifecycleState::Running;
     member.address.filter(|_| wanted)
 }
 
@@ -240,7 +240,7 @@ fn chosen(
     sights: &ObservedMemberStates,
     present: Option<&Endpoint>,
     primaries_too: bool,
-    fits: impl Fn(EndpointTargetState) -> bool,
+    fits: impl Fn(ObservedServerState) -> bool,
 ) -> Vec<SocketAddr> {
     let was_target = |address| present.is_some_and(|e| e.targets.contains(&address));
     let mut targets = Vec::new();
@@ -267,7 +267,7 @@ fn answering(
     chosen(cache, sights, present, true, |sight| {
         matches!(
             sight,
-            EndpointTargetState::Leads | EndpointTargetState::Follows { .. }
+            ObservedServerState::Leads | ObservedServerState::Follows { .. }
         )
     })
 }
@@ -279,7 +279,7 @@ fn readers(
     present: Option<&Endpoint>,
 ) -> Vec<SocketAddr> {
     let mut targets = chosen(cache, sights, present, false, |sight| {
-        sight == EndpointTargetState::Follows { linked: true }
+        sight == ObservedServerState::Follows { linked: true }
     });
     if targets.is_empty() {
         targets.extend(writer(cache));
@@ -293,7 +293,7 @@ fn configuration(
     cache: &Cache,
     present: Option<&Endpoint>,
     gateway: IpAddr,
-) -> CacheClusterTopology {
+) -> CacheDiscoveryNodeList {
     let members = cache
         .topology
         .shards
@@ -306,7 +306,7 @@ fn configuration(
     let reported = present.and_then(|endpoint| endpoint.cluster.as_ref());
     let version = reported.map_or(0, |reported| reported.version);
     let same = reported.is_some_and(|reported| reported.nodes == nodes);
-    CacheClusterTopology {
+    CacheDiscoveryNodeList {
         version: if same { version } else { version + 1 }.max(cache.configuration_version),
         nodes,
         names: Vec::new(),
@@ -321,14 +321,14 @@ mod tests {
     const GATEWAY: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
     const SHARD: ShardNumber = ShardNumber(1);
 
-    fn sights(of: &[(u16, EndpointTargetState)]) -> ObservedMemberStates {
+    fn sights(of: &[(u16, ObservedServerState)]) -> ObservedMemberStates {
         let entry =
-            |(number, sight): &(u16, EndpointTargetState)| ((SHARD, MemberNumber(*number)), *sight);
+            |(number, sight): &(u16, ObservedServerState)| ((SHARD, MemberNumber(*number)), *sight);
         of.iter().map(entry).collect()
     }
 
-    fn linked(linked: bool) -> EndpointTargetState {
-        EndpointTargetState::Follows { linked }
+    fn linked(linked: bool) -> ObservedServerState {
+        ObservedServerState::Follows { linked }
     }
 
     fn decide(cache: &Cache, sights: &ObservedMemberStates) -> BTreeMap<String, Endpoint> {
@@ -343,13 +343,13 @@ mod tests {
             (vec![(2, linked(false)), (3, linked(true))], vec![3]),
             (
                 vec![
-                    (2, EndpointTargetState::Away),
-                    (3, EndpointTargetState::Down),
+                    (2, ObservedServerState::Away),
+                    (3, ObservedServerState::Down),
                 ],
                 vec![1],
             ),
             (
-                vec![(2, EndpointTargetState::Leads), (3, linked(false))],
+                vec![(2, ObservedServerState::Leads), (3, linked(false))],
                 vec![1],
             ),
             (vec![], vec![1]),
@@ -367,12 +367,12 @@ mod tests {
         let cache = cache(3);
         let seen = sights(&[(2, linked(true)), (3, linked(true))]);
         let present = decide(&cache, &seen);
-        let after = |seen: &[(u16, EndpointTargetState)]| {
+        let after = |seen: &[(u16, ObservedServerState)]| {
             let wanted = decide_endpoints("c", &cache, &sights(seen), &present, GATEWAY);
             wanted["elasticache:c:reader"].targets.clone()
         };
         assert_eq!(after(&[]), [at(2), at(3)]);
-        assert_eq!(after(&[(2, EndpointTargetState::Away)]), [at(3)]);
+        assert_eq!(after(&[(2, ObservedServerState::Away)]), [at(3)]);
     }
 
     #[test]
@@ -382,7 +382,7 @@ mod tests {
         let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
         shard.primary = Some(MemberNumber(2));
         shard.epoch = shard.epoch.next();
-        let seen = sights(&[(1, EndpointTargetState::Away)]);
+        let seen = sights(&[(1, ObservedServerState::Away)]);
         let after = decide_endpoints("c", &cache, &seen, &before, GATEWAY);
         assert_eq!(before["elasticache:c"].targets, [at(1)]);
         assert_eq!(after["elasticache:c"].targets, [at(2)]);
@@ -402,7 +402,7 @@ mod tests {
         let wanted = decide(&cache, &ObservedMemberStates::new());
         assert_eq!(wanted["elasticache:c/0001/001"].targets, [at(1)]);
         assert!(wanted["elasticache:c/0001/002"].targets.is_empty());
-        cache.desired = DesiredCacheState::Deleted {
+        cache.desired = CacheRunIntent::Deleted {
             final_snapshot: None,
         };
         let wanted = decide(&cache, &ObservedMemberStates::new());
@@ -425,9 +425,9 @@ mod tests {
     fn the_loss_of_a_memcached_node_moves_no_keys_and_a_change_of_nodes_raises_the_version() {
         let mut cache = memcached(3);
         let all = sights(&[
-            (1, EndpointTargetState::Leads),
-            (2, EndpointTargetState::Leads),
-            (3, EndpointTargetState::Leads),
+            (1, ObservedServerState::Leads),
+            (2, ObservedServerState::Leads),
+            (3, ObservedServerState::Leads),
         ]);
         let first = decide(&cache, &all);
         let reported = first["elasticache:c"].cluster.clone().unwrap();
@@ -438,13 +438,13 @@ mod tests {
             Some(&reported),
             "any node may be asked"
         );
-        assert_eq!(node.protocol, EndpointProtocol::Memcached);
-        assert_eq!(first["elasticache:c"].protocol, EndpointProtocol::Memcached);
+        assert_eq!(node.protocol, RelayedProtocol::Memcached);
+        assert_eq!(first["elasticache:c"].protocol, RelayedProtocol::Memcached);
 
         let lost = sights(&[
-            (1, EndpointTargetState::Leads),
-            (2, EndpointTargetState::Away),
-            (3, EndpointTargetState::Leads),
+            (1, ObservedServerState::Leads),
+            (2, ObservedServerState::Away),
+            (3, ObservedServerState::Leads),
         ]);
         let second = decide_endpoints("c", &cache, &lost, &first, GATEWAY);
         assert_eq!(second["elasticache:c"].targets, [at(1), at(3)]);

@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, UnixMillis};
 
 use crate::model::{
-    Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
-    DesiredCacheState, MemberLifecycleState, MemberNumber, PendingChanges, Shard, ShardMember,
+    Cache, CacheEngine, CacheKind, CacheRunIntent, CacheSettings, CacheShardLayout, CacheStatus,
+    ClientAuth, MemberLifecycleState, MemberNumber, PendingChanges, Shard, ShardMember,
     ShardNumber, Snapshot, SnapshotStatus, SnapshotTrigger,
 };
 
@@ -40,10 +40,10 @@ pub(crate) fn cache(members: u16) -> Cache {
         settings: settings(CacheEngine::Redis, members),
         pending: PendingChanges::default(),
         orders: Vec::new(),
-        desired: DesiredCacheState::Running,
+        desired: CacheRunIntent::Running,
         status: CacheStatus::Available,
         status_detail: None,
-        topology: CacheTopology {
+        topology: CacheShardLayout {
             shards: BTreeMap::from([(ShardNumber(1), shard)]),
         },
         endpoint: 7000.into(),

@@ -6,9 +6,9 @@
 
 use quorate_base::UnixMillis;
 
-use crate::decide::endpoints::{EndpointTargetState, ObservedMemberStates};
+use crate::decide::endpoints::{ObservedMemberStates, ObservedServerState};
 use crate::model::{
-    Cache, DesiredCacheState, MemberNumber, Shard, ShardNumber, ShardSnapshotAttempt, Snapshot,
+    Cache, CacheRunIntent, MemberNumber, Shard, ShardNumber, ShardSnapshotAttempt, Snapshot,
 };
 
 /// The most attempts at one shard's snapshot.
@@ -48,7 +48,7 @@ pub fn decide_snapshot_step(
         wanted.is_some_and(|wanted| *wanted != shard.slots)
     });
     let is_fresh = |at| snapshot.created_at.millis_since(at) < LOSS_UNNOTICED_MS;
-    if cache.desired != DesiredCacheState::Running
+    if cache.desired != CacheRunIntent::Running
         && cache
             .topology
             .shards
@@ -71,7 +71,7 @@ pub fn decide_snapshot_step(
             && let Some(member) = taker.member
         {
             if !shard.members.contains_key(&member)
-                || sight(member) == Some(EndpointTargetState::Away)
+                || sight(member) == Some(ObservedServerState::Away)
             {
                 let failure = format!("member {:03} does not answer", member.0);
                 return SnapshotStep::Note(*number, taker.failed(failure, now));
@@ -129,10 +129,10 @@ fn pick_member(
     shard: &Shard,
     requested: Option<MemberNumber>,
     taker: Option<&ShardSnapshotAttempt>,
-    sight: impl Fn(MemberNumber) -> Option<EndpointTargetState>,
+    sight: impl Fn(MemberNumber) -> Option<ObservedServerState>,
 ) -> Option<MemberNumber> {
-    let linked = |member| sight(member) == Some(EndpointTargetState::Follows { linked: true });
-    let leads = |member| sight(member) == Some(EndpointTargetState::Leads);
+    let linked = |member| sight(member) == Some(ObservedServerState::Follows { linked: true });
+    let leads = |member| sight(member) == Some(ObservedServerState::Leads);
     if let Some(requested) = requested {
         return Some(requested).filter(|member| linked(*member) || leads(*member));
     }
@@ -198,14 +198,14 @@ mod tests {
     const SHARD: ShardNumber = ShardNumber(1);
     const NOW: UnixMillis = UnixMillis(10_000_000);
 
-    fn sights(cache: &Cache, but: &[(u16, EndpointTargetState)]) -> ObservedMemberStates {
+    fn sights(cache: &Cache, but: &[(u16, ObservedServerState)]) -> ObservedMemberStates {
         let members = cache.topology.shards[&SHARD].members.keys();
         members
             .map(|member| {
                 let changed = but.iter().find(|(number, _)| *number == member.0);
                 let sight = match member.0 {
-                    1 => EndpointTargetState::Leads,
-                    _ => EndpointTargetState::Follows { linked: true },
+                    1 => ObservedServerState::Leads,
+                    _ => ObservedServerState::Follows { linked: true },
                 };
                 ((SHARD, *member), changed.map_or(sight, |(_, sight)| *sight))
             })
@@ -225,7 +225,7 @@ mod tests {
         members: u16,
         taker: Option<ShardSnapshotAttempt>,
         requested: Option<u16>,
-        but: &[(u16, EndpointTargetState)],
+        but: &[(u16, ObservedServerState)],
         now: UnixMillis,
     ) -> SnapshotStep {
         let cache = fixture::cache(members);
@@ -245,7 +245,7 @@ mod tests {
 
     #[test]
     fn a_replica_that_is_linked_takes_it_and_the_primary_where_there_is_none() {
-        let unlinked = EndpointTargetState::Follows { linked: false };
+        let unlinked = ObservedServerState::Follows { linked: false };
         for (members, requested, but, wanted) in [
             (3, None, vec![], Some((2, 1))),
             (3, None, vec![(2, unlinked)], Some((3, 1))),
@@ -253,13 +253,13 @@ mod tests {
                 3,
                 None,
                 vec![
-                    (2, EndpointTargetState::Down),
-                    (3, EndpointTargetState::Away),
+                    (2, ObservedServerState::Down),
+                    (3, ObservedServerState::Away),
                 ],
                 Some((1, 1)),
             ),
             (1, None, vec![], Some((1, 1))),
-            (1, None, vec![(1, EndpointTargetState::Down)], None),
+            (1, None, vec![(1, ObservedServerState::Down)], None),
             (3, Some(3), vec![], Some((3, 1))),
             (3, Some(1), vec![], Some((1, 1))),
             (3, Some(3), vec![(3, unlinked)], None),
@@ -272,10 +272,10 @@ mod tests {
     #[test]
     fn whoever_takes_it_is_let_alone_until_its_node_is_gone() {
         let at =
-            |but: &[(u16, EndpointTargetState)]| decide(3, Some(taker(Some(2), 1)), None, but, NOW);
+            |but: &[(u16, ObservedServerState)]| decide(3, Some(taker(Some(2), 1)), None, but, NOW);
         assert_eq!(at(&[]), SnapshotStep::Wait);
-        assert_eq!(at(&[(2, EndpointTargetState::Down)]), SnapshotStep::Wait);
-        let SnapshotStep::Note(SHARD, gone) = at(&[(2, EndpointTargetState::Away)]) else {
+        assert_eq!(at(&[(2, ObservedServerState::Down)]), SnapshotStep::Wait);
+        let SnapshotStep::Note(SHARD, gone) = at(&[(2, ObservedServerState::Away)]) else {
             panic!("it is waited for")
         };
         assert_eq!((gone.member, gone.attempt), (None, 1));
@@ -299,7 +299,7 @@ mod tests {
 
     #[test]
     fn a_member_is_not_waited_for_for_ever() {
-        let away = [(1, EndpointTargetState::Away)];
+        let away = [(1, ObservedServerState::Away)];
         assert_eq!(decide(1, None, None, &away, NOW), SnapshotStep::Wait);
         let late = UnixMillis(NOW.0 + MEMBER_WAIT_MS + 1);
         let failed = decide(1, None, None, &away, late);

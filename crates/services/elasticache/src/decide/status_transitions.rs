@@ -1,8 +1,8 @@
 //! Status transitions of caches, and their events.
 
-use crate::decide::endpoints::{EndpointTargetState, ObservedMemberStates};
+use crate::decide::endpoints::{ObservedMemberStates, ObservedServerState};
 use crate::model::{
-    Cache, CacheKind, CacheStatus, DesiredCacheState, MemberLifecycleState, MemberNumber,
+    Cache, CacheKind, CacheRunIntent, CacheStatus, MemberLifecycleState, MemberNumber,
     SentinelCacheView, Shard, ShardMember, ShardNumber, TransitEncryption,
 };
 
@@ -29,8 +29,8 @@ pub fn unsettled(cache: &Cache, sights: &ObservedMemberStates) -> Vec<(ShardNumb
             let sight = sights
                 .get(&at)
                 .copied()
-                .unwrap_or(EndpointTargetState::Down);
-            let away = sight == EndpointTargetState::Away && member.node.is_some();
+                .unwrap_or(ObservedServerState::Down);
+            let away = sight == ObservedServerState::Away && member.node.is_some();
             if !away && !is_settled(cache, shard, *member_number, member, sight) {
                 found.push(at);
             }
@@ -44,13 +44,13 @@ fn is_settled(
     shard: &Shard,
     number: MemberNumber,
     member: &ShardMember,
-    sight: EndpointTargetState,
+    sight: ObservedServerState,
 ) -> bool {
     let leads = cache.kind == CacheKind::Memcached || shard.primary == Some(number);
     let role = match sight {
-        EndpointTargetState::Leads => leads,
-        EndpointTargetState::Follows { linked } => !leads && linked,
-        EndpointTargetState::Away | EndpointTargetState::Down => false,
+        ObservedServerState::Leads => leads,
+        ObservedServerState::Follows { linked } => !leads && linked,
+        ObservedServerState::Away | ObservedServerState::Down => false,
     };
     let transit = cache.settings.transit();
     let listens = match member.parameters.front {
@@ -86,7 +86,7 @@ fn awaits_protection(cache: &Cache, sights: &ObservedMemberStates) -> bool {
     let mut shards = cache.topology.shards.iter();
     let awaits = |(number, shard): (&ShardNumber, &Shard)| {
         let follows = |member| {
-            sights.get(&(*number, member)) == Some(&EndpointTargetState::Follows { linked: true })
+            sights.get(&(*number, member)) == Some(&ObservedServerState::Follows { linked: true })
         };
         let mut replicas = shard.replicas();
         replicas.any(|(member, _)| follows(member) && !shard.in_sync.replicas.contains(&member))
@@ -124,7 +124,7 @@ pub fn decide_status(
         let mut members = shard.members.values();
         members.any(|member| member.state == MemberLifecycleState::Placed)
     });
-    if busy || cache.desired != DesiredCacheState::Running {
+    if busy || cache.desired != CacheRunIntent::Running {
         return None;
     }
     let message = match cache.status {
@@ -164,9 +164,9 @@ mod tests {
         let shard = &cache.topology.shards[&SHARD];
         let sight = |member| {
             if shard.primary == Some(member) {
-                EndpointTargetState::Leads
+                ObservedServerState::Leads
             } else {
-                EndpointTargetState::Follows { linked: true }
+                ObservedServerState::Follows { linked: true }
             }
         };
         let members = shard.members.keys();
@@ -194,21 +194,21 @@ mod tests {
         );
 
         for (sight, why) in [
-            (EndpointTargetState::Down, "an engine does not answer"),
+            (ObservedServerState::Down, "an engine does not answer"),
             (
-                EndpointTargetState::Away,
+                ObservedServerState::Away,
                 "a node went away before its engine ran",
             ),
             (
-                EndpointTargetState::Follows { linked: false },
+                ObservedServerState::Follows { linked: false },
                 "a replica has no link",
             ),
-            (EndpointTargetState::Leads, "a replica leads"),
+            (ObservedServerState::Leads, "a replica leads"),
         ] {
             let mut bad = well.clone();
             bad.insert((SHARD, MemberNumber(2)), sight);
             let mut cache = cache.clone();
-            if sight == EndpointTargetState::Away {
+            if sight == ObservedServerState::Away {
                 let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
                 shard.members.get_mut(&MemberNumber(2)).unwrap().state =
                     MemberLifecycleState::Placed;
@@ -245,7 +245,7 @@ mod tests {
         let mut cache = fixture::cache(3);
         cache.status = CacheStatus::Modifying;
         let mut sights = sights(&cache);
-        sights.insert((SHARD, MemberNumber(3)), EndpointTargetState::Away);
+        sights.insert((SHARD, MemberNumber(3)), ObservedServerState::Away);
         assert!(decide_status(&cache, &sights, &guards()).is_some());
         assert!(unsettled(&cache, &sights).is_empty());
     }
@@ -290,7 +290,7 @@ mod tests {
     fn a_snapshot_ends_although_a_replica_does_not_start() {
         let mut cache = fixture::cache(2);
         let mut sights = sights(&cache);
-        sights.insert((SHARD, MemberNumber(2)), EndpointTargetState::Down);
+        sights.insert((SHARD, MemberNumber(2)), ObservedServerState::Down);
         cache.status = CacheStatus::Snapshotting;
         let next = decide_status(&cache, &sights, &guards());
         assert_eq!(next.map(|it| it.to), Some(CacheStatus::Available));
@@ -301,7 +301,7 @@ mod tests {
         let mut cache = fixture::cache(2);
         let sights = sights(&cache);
         cache.status = CacheStatus::Modifying;
-        cache.desired = DesiredCacheState::Deleted {
+        cache.desired = CacheRunIntent::Deleted {
             final_snapshot: None,
         };
         assert_eq!(decide_status(&cache, &sights, &guards()), None);

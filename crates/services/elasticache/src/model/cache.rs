@@ -8,8 +8,8 @@ use quorate_base::UnixMillis;
 use quorate_control::{EndpointAddress, Record};
 
 use crate::model::{
-    CacheEngine, CacheSettings, CacheStatus, CacheTopology, Durability, MemberNumber, ShardMember,
-    ShardNumber, Tag, TransitEncryption,
+    CacheEngine, CacheSettings, CacheShardLayout, CacheStatus, Durability, MemberNumber,
+    ShardMember, ShardNumber, Tag, TransitEncryption,
 };
 
 /// A replication group, or a cache cluster that is in none. Id in the catalog: its identifier, in lower case.
@@ -32,13 +32,13 @@ pub struct Cache {
     /// The queued operations that users have requested, such as reboots and failovers, oldest first.
     pub orders: Vec<QueuedCacheOperation>,
     /// Whether the cache should run or be deleted.
-    pub desired: DesiredCacheState,
+    pub desired: CacheRunIntent,
     /// The cache's API status: a replication group's `Status`, or a cache cluster's `CacheClusterStatus`.
     pub status: CacheStatus,
     /// Why the status is not `available`, where there is more to say than the status.
     pub status_detail: Option<String>,
     /// The cache's shards, each with its members, its primary and its failover epoch.
-    pub topology: CacheTopology,
+    pub topology: CacheShardLayout,
     /// The fixed address of the primary endpoint, the configuration endpoint, or a standalone node.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
@@ -101,12 +101,12 @@ pub struct PendingChanges {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub durability: Option<Durability>,
     /// The Memcached nodes to add and to remove.
-    pub nodes: Option<PendingNodeChange>,
+    pub nodes: Option<PendingMemcachedNodeChange>,
 }
 
 /// A change of a Memcached cluster's nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PendingNodeChange {
+pub struct PendingMemcachedNodeChange {
     /// The members to add, without nodes yet. Their endpoints are already in the endpoint table.
     pub add: BTreeMap<MemberNumber, ShardMember>,
     /// The members to remove.
@@ -150,7 +150,7 @@ pub enum QueuedCacheOperation {
 
 /// Whether a cache should be running or deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum DesiredCacheState {
+pub enum CacheRunIntent {
     /// The cache's servers should run.
     Running,
     /// Take the final snapshot if one is named, then delete engines and data, and then the record.

@@ -18,7 +18,8 @@ mod topology;
 mod users;
 
 pub use cache::{
-    Cache, CacheKind, DesiredCacheState, PendingChanges, PendingNodeChange, QueuedCacheOperation,
+    Cache, CacheKind, CacheRunIntent, PendingChanges, PendingMemcachedNodeChange,
+    QueuedCacheOperation,
 };
 pub use event::{CacheEventSourceType, Event};
 pub use installed_engines::{CacheEngine, HostEngineList, InstalledCacheVersion};
@@ -37,7 +38,7 @@ pub use snapshot::{ShardSnapshotAttempt, Snapshot, SnapshotStatus, SnapshotTrigg
 pub use status::CacheStatus;
 pub use subnet_group::SubnetGroup;
 pub use topology::{
-    CacheTopology, InSyncReplicas, MemberLifecycleState, MemberNumber, PlannedSwitchover, Shard,
+    CacheShardLayout, InSyncReplicas, MemberLifecycleState, MemberNumber, PlannedSwitchover, Shard,
     ShardMember, ShardNumber, SlotRange,
 };
 pub use users::{User, UserGroup, UserStatus};

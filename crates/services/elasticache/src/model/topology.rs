@@ -28,7 +28,7 @@ pub struct MemberNumber(pub u16);
 
 /// A cache's shards.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CacheTopology {
+pub struct CacheShardLayout {
     /// The shards by number. A Memcached cluster has one.
     pub shards: BTreeMap<ShardNumber, Shard>,
 }

@@ -14,7 +14,7 @@ use libtest_mimic::{Arguments, Trial};
 use quorate_base::Epoch;
 use quorate_elasticache::decide::slot_assignment::slots_of;
 use quorate_elasticache::model::{
-    Cache, CacheStatus, DesiredCacheState, Event, MemberLifecycleState, MemberNumber,
+    Cache, CacheRunIntent, CacheStatus, Event, MemberLifecycleState, MemberNumber,
     QueuedCacheOperation, ShardNumber,
 };
 
@@ -159,7 +159,7 @@ async fn three_shards_form_and_elect() {
     members_restart_and_replicas_come_and_go(&region).await;
     region
         .change(|cache| {
-            cache.desired = DesiredCacheState::Deleted {
+            cache.desired = CacheRunIntent::Deleted {
                 final_snapshot: None,
             }
         })

@@ -9,16 +9,16 @@ use std::time::{Duration, Instant};
 
 use quorate_base::{Epoch, NodeId, RegionName, UnixMillis};
 use quorate_control::{
-    Catalog, CatalogError, Controller, LeaseConfig, NodeLeaseHandle, NodeRoster, NodeSession,
+    Catalog, CatalogError, Controller, LeaseConfig, NodeLeaseHandle, NodeRoster, NodeSessionStatus,
     NodeSessions, NodeStatusReports, Txn,
 };
 use quorate_elasticache::agent::{AgentConfig, InstalledEngines, SharedAgentContext, run_agent};
 use quorate_elasticache::controller::{CacheController, ControllerConfig};
 use quorate_elasticache::decide::slot_assignment::decide_slots;
 use quorate_elasticache::model::{
-    Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
-    DesiredCacheState, HostEngineList, MemberNumber, MemberReport, PendingChanges, Shard,
-    ShardMember, ShardNumber, SlotRange,
+    Cache, CacheEngine, CacheKind, CacheRunIntent, CacheSettings, CacheShardLayout, CacheStatus,
+    ClientAuth, HostEngineList, MemberNumber, MemberReport, PendingChanges, Shard, ShardMember,
+    ShardNumber, SlotRange,
 };
 use quorate_engines::{EngineOsAccount, find_redis};
 use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
@@ -265,7 +265,7 @@ async fn control(
         delegated_region: None,
     });
     while !stop.is_cancelled() {
-        let session = |(node, lease): &(NodeId, NodeLeaseHandle)| NodeSession {
+        let session = |(node, lease): &(NodeId, NodeLeaseHandle)| NodeSessionStatus {
             node: node.clone(),
             alive: true,
             ended_ms: None,
@@ -326,10 +326,10 @@ pub(crate) fn record(shards: u16, replicas: u16, tls: bool) -> Cache {
         settings: settings(version, shards, replicas, tls),
         pending: PendingChanges::default(),
         orders: Vec::new(),
-        desired: DesiredCacheState::Running,
+        desired: CacheRunIntent::Running,
         status: CacheStatus::Creating,
         status_detail: None,
-        topology: CacheTopology {
+        topology: CacheShardLayout {
             shards: topology.collect(),
         },
         endpoint: 7000.into(),

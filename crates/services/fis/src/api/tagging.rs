@@ -11,22 +11,22 @@ use crate::experiment::Experiment;
 use crate::template::ExperimentTemplate;
 
 /// The template or experiment that an ARN names.
-enum TaggedResource {
+enum TemplateOrExperiment {
     Template(Box<StoredRecord<ExperimentTemplate>>),
     Experiment(Box<StoredRecord<Experiment>>),
 }
 
-impl TaggedResource {
-    async fn find(request: &FisRequest<'_>) -> Result<TaggedResource, ApiCallError> {
+impl TemplateOrExperiment {
+    async fn find(request: &FisRequest<'_>) -> Result<TemplateOrExperiment, ApiCallError> {
         let arn = request.name();
         if let Some(id) = arn.strip_prefix(&request.arn("experiment-template", "")) {
-            return Ok(TaggedResource::Template(
+            return Ok(TemplateOrExperiment::Template(
                 templates::find(request, id).await?.into(),
             ));
         }
         if let Some(id) = arn.strip_prefix(&request.arn("experiment", "")) {
             let stored = experiments::find(request, id).await?;
-            return Ok(TaggedResource::Experiment(stored.into()));
+            return Ok(TemplateOrExperiment::Experiment(stored.into()));
         }
         Err(ApiCallError::Invalid(format!(
             "{arn} is not the ARN of an experiment or a template in {}.",
@@ -36,18 +36,18 @@ impl TaggedResource {
 
     fn tags(&self) -> TagMap {
         match self {
-            TaggedResource::Template(stored) => stored.record.tags.clone(),
-            TaggedResource::Experiment(stored) => stored.record.tags.clone(),
+            TemplateOrExperiment::Template(stored) => stored.record.tags.clone(),
+            TemplateOrExperiment::Experiment(stored) => stored.record.tags.clone(),
         }
     }
 
     async fn write(&self, request: &FisRequest<'_>, tags: TagMap) -> Result<Value, ApiCallError> {
         let txn = match self {
-            TaggedResource::Template(stored) => {
+            TemplateOrExperiment::Template(stored) => {
                 let record = stored.record.clone();
                 Txn::new().replace(stored, &ExperimentTemplate { tags, ..record })
             }
-            TaggedResource::Experiment(stored) => {
+            TemplateOrExperiment::Experiment(stored) => {
                 let record = stored.record.clone();
                 Txn::new().replace(stored, &Experiment { tags, ..record })
             }
@@ -58,11 +58,11 @@ impl TaggedResource {
 }
 
 pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
-    Ok(json!({ "tags": TaggedResource::find(request).await?.tags() }))
+    Ok(json!({ "tags": TemplateOrExperiment::find(request).await?.tags() }))
 }
 
 pub(super) async fn change(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
-    let tagged = TaggedResource::find(request).await?;
+    let tagged = TemplateOrExperiment::find(request).await?;
     let tags = request.tag_change()?.apply(&tagged.tags())?;
     tagged.write(request, tags).await
 }

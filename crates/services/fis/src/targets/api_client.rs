@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use quorate_base::AccountId;
-use quorate_wire::client::{InProcessClient, RDS, ServiceErrorResponse};
+use quorate_wire::in_process_client::{InProcessClient, RDS, ServiceErrorResponse};
 
 use crate::fault_injector::FaultError;
 use crate::region::FisRegion;

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use quorate_base::RegionName;
 
-use quorate_wire::client::{
+use quorate_wire::in_process_client::{
     CACHES, QueryServiceVersion, RDS, ServiceErrorResponse, at, text, texts,
 };
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::client::ServiceErrorResponse;
+use quorate_wire::in_process_client::ServiceErrorResponse;
 use rand::seq::SliceRandom;
 
 use quorate_base::ZoneName;
 
-use quorate_wire::client::texts;
+use quorate_wire::in_process_client::texts;
 
 use crate::experiment::ResolvedTarget;
 use crate::fault_injector::{FaultError, TargetKind};

@@ -4,7 +4,7 @@ use quorate_wire::model::OperationEnum;
 use quorate_wire::xml::XmlElement;
 
 use crate::account_snapshot::AccountSnapshot;
-use crate::api::request::{IamRequest, Reply};
+use crate::api::request_context::{IamRequest, XmlActionResult};
 use crate::error::{IamError, require, within};
 use crate::model::IamEntity;
 
@@ -22,7 +22,7 @@ fn missing(id: &str) -> IamError {
     IamError::NotFound("access key", id.to_owned())
 }
 
-pub(super) fn create(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn create(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let mut user = request.own_entity(account)?;
     let id = user.add_key();
     within(user.keys.len(), "AccessKeysPerUser", 2)?;
@@ -31,7 +31,7 @@ pub(super) fn create(request: &IamRequest<'_>, account: &mut AccountSnapshot) ->
     Ok(vec![answer])
 }
 
-pub(super) fn list(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn list(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let user = request.entity(account)?;
     request.page(
         "AccessKeyMetadata",
@@ -39,7 +39,7 @@ pub(super) fn list(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> R
     )
 }
 
-pub(super) fn update(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn update(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let id = request.input.access_key_id.required_text()?;
     let status = request.input.status.required_text()?;
     require(
@@ -54,7 +54,7 @@ pub(super) fn update(request: &IamRequest<'_>, account: &mut AccountSnapshot) ->
     })
 }
 
-pub(super) fn delete(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn delete(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let id = request.input.access_key_id.required_text()?;
     request.edit(account, |user| {
         user.keys.remove(id).map(drop).ok_or_else(|| missing(id))
@@ -66,7 +66,7 @@ pub(super) fn delete(request: &IamRequest<'_>, account: &mut AccountSnapshot) ->
 pub(super) fn list_other_credentials(
     request: &IamRequest<'_>,
     account: &mut AccountSnapshot,
-) -> Reply {
+) -> XmlActionResult {
     if request.name().is_ok() {
         request.entity(account)?;
     }
@@ -82,7 +82,10 @@ pub(super) fn list_other_credentials(
     ])
 }
 
-pub(super) fn no_login_profile(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn no_login_profile(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     Err(IamError::NotFound(
         "login profile",
         request.entity(account)?.name.clone(),

@@ -2,10 +2,10 @@
 
 use crate::account_snapshot::AccountSnapshot;
 use crate::api::model::Op;
-use crate::api::request::{IamRequest, Reply};
+use crate::api::request_context::{IamRequest, XmlActionResult};
 use crate::api::{access_keys, entities, policies, simulate};
 
-type ActionHandler = fn(&IamRequest<'_>, &mut AccountSnapshot) -> Reply;
+type ActionHandler = fn(&IamRequest<'_>, &mut AccountSnapshot) -> XmlActionResult;
 
 pub(super) fn handler(action: Op) -> ActionHandler {
     match action {

@@ -7,8 +7,8 @@ use quorate_wire::xml::XmlElement;
 use crate::account_snapshot::AccountSnapshot;
 use crate::api::model::Op;
 use crate::api::policies::{MANAGED_SIZE_MAX, TRUST_SIZE_MAX};
-use crate::api::request::{IamRequest, Reply, encoded};
-use crate::api::request::{read_policy, read_tags};
+use crate::api::request_context::{IamRequest, XmlActionResult, encoded};
+use crate::api::request_context::{read_policy, read_tags};
 use crate::error::{IamError, Result, require, within};
 use crate::model::{EntityKind, IamEntity};
 
@@ -71,7 +71,7 @@ fn page_of(
     account: &AccountSnapshot,
     kind: EntityKind,
     is_wanted: impl Fn(&IamEntity) -> bool,
-) -> Reply {
+) -> XmlActionResult {
     let wanted = account.all().filter(|it| it.kind == kind && is_wanted(it));
     request.page(
         kind.words().plural,
@@ -97,7 +97,7 @@ fn read_settings(request: &IamRequest<'_>, entity: &mut IamEntity) -> Result<()>
     Ok(())
 }
 
-pub(super) fn create(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn create(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let kind = request.kind;
     let input = request.input;
     let mut entity = IamEntity::new(
@@ -137,7 +137,7 @@ pub(super) fn create(request: &IamRequest<'_>, account: &mut AccountSnapshot) ->
     Ok(vec![answer])
 }
 
-pub(super) fn get(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn get(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let caller = &request.caller.permissions;
     if request.kind == EntityKind::User && request.name().is_err() && caller.is_root() {
         return Ok(vec![
@@ -164,7 +164,7 @@ fn is_attached(policy: &IamEntity, account: &AccountSnapshot) -> bool {
         .any(|it| it.attached.contains(&arn) || it.boundary.as_ref() == Some(&arn))
 }
 
-pub(super) fn list(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn list(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let input = request.input;
     let scope = input.scope.non_empty().unwrap_or("All");
     let only_attached =
@@ -180,7 +180,7 @@ pub(super) fn list(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> R
     })
 }
 
-pub(super) fn delete(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn delete(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let entity = request.own_entity(account)?;
     let steps = [
         (!entity.keys.is_empty(), "delete access keys"),
@@ -222,19 +222,22 @@ pub(super) fn renamed(request: &IamRequest<'_>, entity: &IamEntity) -> IamEntity
     }
 }
 
-pub(super) fn rename(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn rename(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let entity = request.own_entity(account)?;
     account.remove(&entity);
     account.insert(renamed(request, &entity))?;
     Ok(Vec::new())
 }
 
-pub(super) fn update_role(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn update_role(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     request.edit(account, |role| read_settings(request, role))?;
     get(request, account)
 }
 
-pub(super) fn tag(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn tag(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let tags = read_tags(&request.input.tags)?;
     request.edit(account, |entity| {
         entity
@@ -245,7 +248,7 @@ pub(super) fn tag(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Re
     })
 }
 
-pub(super) fn untag(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn untag(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let keys = request.input.tag_keys.items();
     request.edit(account, |entity| {
         entity
@@ -255,7 +258,10 @@ pub(super) fn untag(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> 
     })
 }
 
-pub(super) fn list_tags(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn list_tags(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     request.page(
         "Tags",
         request
@@ -266,7 +272,10 @@ pub(super) fn list_tags(request: &IamRequest<'_>, account: &mut AccountSnapshot)
     )
 }
 
-pub(super) fn change_membership(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn change_membership(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let group = request.entity(account)?.id.clone();
     let mut user = account
         .get(EntityKind::User, request.input.user_name.required_text()?)?
@@ -281,7 +290,10 @@ pub(super) fn change_membership(request: &IamRequest<'_>, account: &mut AccountS
     Ok(Vec::new())
 }
 
-pub(super) fn list_groups_of(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn list_groups_of(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let user = request.entity(account)?;
     page_of(request, account, EntityKind::Group, |group| {
         user.groups.contains(&group.id)

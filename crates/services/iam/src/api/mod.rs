@@ -5,7 +5,7 @@ mod dispatch;
 mod entities;
 mod model;
 mod policies;
-mod request;
+mod request_context;
 mod service;
 mod simulate;
 mod sts;

@@ -4,8 +4,8 @@ use quorate_policy::PolicyDocumentKind as PolicyKind;
 use quorate_wire::xml::XmlElement;
 
 use crate::account_snapshot::{AccountSnapshot, check_name};
-use crate::api::request::{IamRequest, Reply, encoded, size_of_policy};
-use crate::api::request::{read_policy, truncation};
+use crate::api::request_context::{IamRequest, XmlActionResult, encoded, size_of_policy};
+use crate::api::request_context::{read_policy, truncation};
 use crate::error::{IamError, Result, within};
 use crate::model::{EntityKind, IamEntity};
 
@@ -18,7 +18,10 @@ fn missing(name: &str) -> IamError {
     IamError::NotFound("policy", name.to_owned())
 }
 
-pub(super) fn put_trust(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn put_trust(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     request.edit(account, |role| {
         role.trust = read_policy(
             &request.input.policy_document,
@@ -29,7 +32,10 @@ pub(super) fn put_trust(request: &IamRequest<'_>, account: &mut AccountSnapshot)
     })
 }
 
-pub(super) fn put_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn put_inline(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let name = request.input.policy_name.required_text()?;
     check_name(name, 128)?;
     let document = read_policy(
@@ -51,7 +57,10 @@ pub(super) fn put_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot
     })
 }
 
-pub(super) fn get_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn get_inline(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let entity = request.entity(account)?;
     let name = request.input.policy_name.required_text()?;
     let document = entity.inline.get(name).ok_or_else(|| missing(name))?;
@@ -62,7 +71,10 @@ pub(super) fn get_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot
     ])
 }
 
-pub(super) fn delete_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn delete_inline(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let name = request.input.policy_name.required_text()?;
     request.edit(account, |entity| {
         entity
@@ -73,7 +85,10 @@ pub(super) fn delete_inline(request: &IamRequest<'_>, account: &mut AccountSnaps
     })
 }
 
-pub(super) fn list_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn list_inline(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     request.page(
         "PolicyNames",
         request
@@ -84,7 +99,7 @@ pub(super) fn list_inline(request: &IamRequest<'_>, account: &mut AccountSnapsho
     )
 }
 
-pub(super) fn attach(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn attach(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let arn = account
         .by_arn(
             EntityKind::Policy,
@@ -97,7 +112,7 @@ pub(super) fn attach(request: &IamRequest<'_>, account: &mut AccountSnapshot) ->
     })
 }
 
-pub(super) fn detach(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn detach(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let arn = request.input.policy_arn.required_text()?;
     request.edit(account, |entity| {
         entity
@@ -108,7 +123,10 @@ pub(super) fn detach(request: &IamRequest<'_>, account: &mut AccountSnapshot) ->
     })
 }
 
-pub(super) fn list_attached(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn list_attached(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let prefix = format!(
         ":policy{}",
         request.input.path_prefix.non_empty().unwrap_or("/")
@@ -127,7 +145,10 @@ pub(super) fn list_attached(request: &IamRequest<'_>, account: &mut AccountSnaps
 }
 
 /// Lists the entities that use a managed policy. Without `MaxItems`, all come on one page.
-pub(super) fn list_holders(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn list_holders(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let arn = request.entity(account)?.arn();
     let input = request.input;
     let is_wanted = |it: &&IamEntity| {
@@ -156,7 +177,10 @@ pub(super) fn list_holders(request: &IamRequest<'_>, account: &mut AccountSnapsh
     Ok(lists.into_iter().chain(truncation(marker)).collect())
 }
 
-pub(super) fn put_boundary(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn put_boundary(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let arn = account
         .by_arn(
             EntityKind::Policy,
@@ -170,7 +194,10 @@ pub(super) fn put_boundary(request: &IamRequest<'_>, account: &mut AccountSnapsh
     Ok(Vec::new())
 }
 
-pub(super) fn delete_boundary(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn delete_boundary(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     account.put(IamEntity {
         boundary: None,
         ..request.own_entity(account)?
@@ -196,7 +223,10 @@ fn named_version(request: &IamRequest<'_>, policy: &IamEntity) -> Result<u32> {
         .ok_or_else(|| IamError::NotFound("policy version", id.to_owned()))
 }
 
-pub(super) fn create_version(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn create_version(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let document = read_policy(
         &request.input.policy_document,
         PolicyKind::Identity,
@@ -210,7 +240,10 @@ pub(super) fn create_version(request: &IamRequest<'_>, account: &mut AccountSnap
     Ok(vec![version("PolicyVersion", policy, policy.last_version)])
 }
 
-pub(super) fn get_version(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn get_version(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let policy = request.entity(account)?;
     let number = named_version(request, policy)?;
     Ok(vec![
@@ -220,7 +253,10 @@ pub(super) fn get_version(request: &IamRequest<'_>, account: &mut AccountSnapsho
 }
 
 /// Lists a managed policy's versions, newest first.
-pub(super) fn list_versions(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn list_versions(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     let policy = request.entity(account)?;
     request.page(
         "Versions",
@@ -231,7 +267,10 @@ pub(super) fn list_versions(request: &IamRequest<'_>, account: &mut AccountSnaps
     )
 }
 
-pub(super) fn delete_version(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn delete_version(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> XmlActionResult {
     request.edit(account, |policy| {
         let number = named_version(request, policy)?;
         if number == policy.default_version {
@@ -245,7 +284,7 @@ pub(super) fn delete_version(request: &IamRequest<'_>, account: &mut AccountSnap
 pub(super) fn set_default_version(
     request: &IamRequest<'_>,
     account: &mut AccountSnapshot,
-) -> Reply {
+) -> XmlActionResult {
     request.edit(account, |policy| {
         policy.default_version = named_version(request, policy)?;
         Ok(())

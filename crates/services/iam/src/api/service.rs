@@ -8,14 +8,14 @@ use quorate_wire::framework::{
     ServiceProtocol,
 };
 use quorate_wire::model::OperationEnum;
-use quorate_wire::service::CallHandlingSide;
+use quorate_wire::service::LocalOrUpstreamHandling;
 
 use crate::account_snapshot::AccountSnapshot;
 use crate::api::dispatch::handler;
 use crate::api::entities::renamed;
 use crate::api::model::{Input, Op};
-use crate::api::request::IamRequest;
-use crate::api::request::{caller_of, read_tags};
+use crate::api::request_context::IamRequest;
+use crate::api::request_context::{caller_of, read_tags};
 use crate::directory::IamDirectory;
 use crate::error::CODES;
 use crate::error::{IamError, Result};
@@ -141,12 +141,12 @@ impl FrameworkServiceSpec for IamService {
     type Input = Input;
 
     /// Decides whether a call is served here or forwarded. Calls on local entities, such as those of `quorate keys`, stay here.
-    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> LocalOrUpstreamHandling {
         let entity = || self.read(parsed)?.own_entity(&*self.directory.account()?);
         if self.is_preferred || entity().is_ok() {
-            CallHandlingSide::Here
+            LocalOrUpstreamHandling::Here
         } else {
-            CallHandlingSide::There
+            LocalOrUpstreamHandling::There
         }
     }
 

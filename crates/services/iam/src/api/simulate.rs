@@ -12,7 +12,7 @@ use quorate_wire::xml::XmlElement;
 
 use crate::account_snapshot::AccountSnapshot;
 use crate::api::model::{Input, Op};
-use crate::api::request::{IamRequest, Reply};
+use crate::api::request_context::{IamRequest, XmlActionResult};
 use crate::error::{IamError, Result, require};
 use crate::model::{EntityKind, IamEntity};
 
@@ -78,7 +78,7 @@ fn permissions(request: &IamRequest<'_>, account: &AccountSnapshot) -> Result<Ca
     Ok(permissions)
 }
 
-pub(super) fn simulate(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+pub(super) fn simulate(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> XmlActionResult {
     let input = request.input;
     let mut permissions = permissions(request, account)?;
     let mut need = RequiredPermission::new("", "").under(
@@ -171,7 +171,7 @@ fn check_size(input: &Input, actions: &[&str], resources: &[&str]) -> Result<()>
         * resources.len()
         * (64
             + longest
-            + quorate_wire::client::texts(
+            + quorate_wire::in_process_client::texts(
                 &serde_json::json!(input.context_entries.items()),
                 "ContextKeyValues",
             )

@@ -11,14 +11,14 @@ use quorate_wire::framework::{
 use quorate_wire::model::OperationEnum;
 
 use quorate_wire::call_permissions::{Policy, PolicyKind, RequiredPermission};
-use quorate_wire::service::CallHandlingSide;
+use quorate_wire::service::LocalOrUpstreamHandling;
 use quorate_wire::xml::XmlElement;
 
 use super::sts_model::{Input, Op};
 use crate::ResolvedAccessKey;
 use crate::account_snapshot::{AccountSnapshot, check_name};
-use crate::api::request::Reply;
-use crate::api::request::{caller_of, read_policy, read_tags};
+use crate::api::request_context::XmlActionResult;
+use crate::api::request_context::{caller_of, read_policy, read_tags};
 use crate::directory::IamDirectory;
 use crate::error::CODES;
 use crate::error::{IamError, Result, require};
@@ -59,7 +59,7 @@ impl StsService {
         )
     }
 
-    fn dispatch(&self, request: &StsRequest<'_>, account: &AccountSnapshot) -> Reply {
+    fn dispatch(&self, request: &StsRequest<'_>, account: &AccountSnapshot) -> XmlActionResult {
         let caller = &request.caller.permissions;
         match request.action {
             Op::GetCallerIdentity => Ok(vec![
@@ -72,7 +72,7 @@ impl StsService {
         }
     }
 
-    fn session_token(&self, request: &StsRequest<'_>) -> Reply {
+    fn session_token(&self, request: &StsRequest<'_>) -> XmlActionResult {
         let caller = &request.caller;
         if caller.session.is_some() {
             return Err(IamError::Denied(
@@ -166,7 +166,7 @@ fn session_of(request: &StsRequest<'_>, role: &IamEntity) -> Result<SessionToken
             .policy_arns
             .items()
             .iter()
-            .map(|policy| quorate_wire::client::text(policy, "arn"))
+            .map(|policy| quorate_wire::in_process_client::text(policy, "arn"))
             .collect(),
         tags: read_tags(&request.input.tags)?,
         transitive: input
@@ -217,7 +217,7 @@ fn session_of(request: &StsRequest<'_>, role: &IamEntity) -> Result<SessionToken
     Ok(session)
 }
 
-fn assume_role(request: &StsRequest<'_>, account: &AccountSnapshot) -> Reply {
+fn assume_role(request: &StsRequest<'_>, account: &AccountSnapshot) -> XmlActionResult {
     let role = role(request, account)?;
     let session = session_of(request, role)?;
     for arn in &session.arns {
@@ -286,14 +286,14 @@ impl FrameworkServiceSpec for StsService {
     type Op = Op;
     type Input = Input;
 
-    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> LocalOrUpstreamHandling {
         let is_foreign = self.with_request(parsed, |request, account| {
             Ok(request.action == Op::AssumeRole && role(request, account).is_err())
         });
         if matches!(is_foreign, Ok(true)) {
-            CallHandlingSide::There
+            LocalOrUpstreamHandling::There
         } else {
-            CallHandlingSide::Here
+            LocalOrUpstreamHandling::Here
         }
     }
 

@@ -13,7 +13,7 @@ use quorate_wire::sigv4::login_token::{
 };
 use quorate_wire::sigv4::{SignatureVerifier, session_token};
 
-use crate::authorization::calls::{Authorizer, CallToAuthorize};
+use crate::authorization::authorizer::{Authorizer, CallToAuthorize};
 
 impl Authorizer {
     /// Returns the function with which agents verify an IAM token and its permissions, at each login to a database or cache.

@@ -1,8 +1,8 @@
 //! Authorizes and audits every call in one place: API calls, the console's calls, forwarded calls, and logins.
 
-mod calls;
+mod authorizer;
 mod condition_key_warning;
 mod database_logins;
 mod unhandled_calls;
 
-pub use calls::{AuthenticatedCaller, Authorizer, PolicyEnforcementMode};
+pub use authorizer::{AuthenticatedCaller, Authorizer, PolicyEnforcementMode};

@@ -6,15 +6,17 @@ use http::request::Parts;
 use http::{HeaderMap, Method};
 
 use quorate_base::UnixMillis;
-use quorate_cloudtrail::{AuditEventBuilder, AuditEventClass};
+use quorate_cloudtrail::{AuditEventBuilder, AuditQuotaClass};
 use quorate_policy::{GlobalConditionContext, RequiredPermission};
 use quorate_wire::call_permissions::{AuditCategory, AuditedOperation};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::query::QueryForm;
 use quorate_wire::service::AuthenticatedApiCall;
 use quorate_wire::sigv4::CredentialScope;
 
-use crate::authorization::calls::{AuthenticatedCaller, Authorizer, CallToAuthorize, in_protocol};
+use crate::authorization::authorizer::{
+    AuthenticatedCaller, Authorizer, CallToAuthorize, in_protocol,
+};
 
 /// The operation that a JSON or Query request names. None for REST, and wherever the external endpoint might read a different
 /// operation from it.
@@ -72,7 +74,7 @@ impl Authorizer {
         caller: &AuthenticatedCaller,
         service: &str,
         call: &AuthenticatedApiCall,
-    ) -> Result<Option<AuditEventBuilder>, ApiListenerError> {
+    ) -> Result<Option<AuditEventBuilder>, ApiRequestRejection> {
         let operation = operation_of(&call.method, &call.target, &call.headers, &call.body)
             .filter(|_| service != "s3");
         let prefix = if service == "monitoring" {
@@ -105,7 +107,7 @@ impl Authorizer {
         });
         let mut event = decided.map_err(|error| in_protocol(service, call, error))?;
         if let Some(event) = &mut event {
-            event.class = AuditEventClass::Bulk;
+            event.class = AuditQuotaClass::Bulk;
             event.remark("forwarded", "true");
         }
         Ok(event)
@@ -118,7 +120,7 @@ impl Authorizer {
         source: IpAddr,
         (parts, body): (&Parts, &[u8]),
         request_id: &str,
-        error: &ApiListenerError,
+        error: &ApiRequestRejection,
     ) {
         let start = &body[..body.len().min(4_096)];
         let operation = operation_of(&parts.method, parts.uri.path(), &parts.headers, start)

@@ -7,7 +7,7 @@ use quorate_policy::{
     CallerPermissions, GlobalConditionContext, Policy, Principal, RequiredPermission, ServiceRole,
     ServiceRoleExemption, condition_keys,
 };
-use quorate_wire::client::{at, text, texts};
+use quorate_wire::in_process_client::{at, text, texts};
 use serde_json::{Value, json};
 
 use super::{IamDirectory, ResolvedAccessKey};

@@ -1,6 +1,6 @@
 //! The IAM directory. It presents the access keys and IAM entities of all regions that a process sees as one account.
 
-mod change;
+mod commit_and_replicate;
 mod delegation;
 mod key_lookup;
 #[cfg(test)]

@@ -4,9 +4,9 @@ use quorate_base::AccountId;
 use quorate_control::Catalog;
 
 use crate::session_token::SessionTokenClaims;
-use crate::{AdminAccessKeyRecord, IamDirectory, IamError, LimitedAccessKey, LimitedKeyScope};
+use crate::{AdminAccessKeyRecord, IamDirectory, IamError, IamUserAccessKey, LimitedKeyScope};
 
-async fn reader(directory: &IamDirectory) -> LimitedAccessKey {
+async fn reader(directory: &IamDirectory) -> IamUserAccessKey {
     let limits = LimitedKeyScope {
         is_read_only: true,
         ..LimitedKeyScope::default()

@@ -32,11 +32,11 @@ quorate_wire::input! {
 }
 
 /// Lists and ends the sessions of DB instances.
-pub struct LiveSessionsService(pub InsightsService);
+pub struct SessionAdminService(pub InsightsService);
 
-quorate_wire::into_service!(LiveSessionsService);
+quorate_wire::into_service!(SessionAdminService);
 
-impl FrameworkServiceSpec for LiveSessionsService {
+impl FrameworkServiceSpec for SessionAdminService {
     const SIGNING_NAME: &'static str = "pi-sessions";
     const FORMAT: ServiceProtocol = ServiceProtocol::Json;
     const CODES: ErrorCodeTable = InsightsService::CODES;

@@ -6,5 +6,5 @@ mod operations;
 mod request;
 mod service;
 
-pub use live_sessions::LiveSessionsService;
+pub use live_sessions::SessionAdminService;
 pub use service::InsightsService;

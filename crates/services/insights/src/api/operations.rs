@@ -1,28 +1,28 @@
 //! The operations of the `pi` API.
 
-use quorate_rds::monitored_instances::MonitoredInstance;
+use quorate_rds::monitored_instances::InstanceMonitoringTarget;
 use quorate_wire::framework::ApiCallError;
 use serde_json::{Value, json};
 
 use super::model::Input;
 use super::request::{DimensionGrouping, METRICS, VCPUS};
-use crate::load::{LoadTimeSeries, QueryTimeRange};
-use crate::load_grouping::{DIMENSIONS, DimensionKeyGroup};
-use crate::region_history::InsightsRegion;
+use crate::load_grouping::{DIMENSIONS, GroupedDimensionKeys};
+use crate::region_history::InsightsRegionDependencies;
+use crate::session_counts::{LoadTimeSeries, QueryTimeRange};
 
 fn top(
     load: &LoadTimeSeries,
-    all: &DimensionKeyGroup,
+    all: &GroupedDimensionKeys,
     grouping: Option<&DimensionGrouping>,
-) -> Result<Vec<DimensionKeyGroup>, ApiCallError> {
+) -> Result<Vec<GroupedDimensionKeys>, ApiCallError> {
     grouping.map_or(Ok(Vec::new()), |by| {
         Ok(all.top(load, &by.dimensions()?, by.limit()?))
     })
 }
 
 pub(super) async fn metrics(
-    region: &InsightsRegion,
-    instance: &MonitoredInstance,
+    region: &InsightsRegionDependencies,
+    instance: &InstanceMonitoringTarget,
     input: &Input,
 ) -> Result<Value, ApiCallError> {
     input.metric_queries.required()?;
@@ -41,7 +41,7 @@ pub(super) async fn metrics(
         } else {
             Some(query.statistic()?)
         };
-        let all = DimensionKeyGroup::filtered(&load, &query.filter()?);
+        let all = GroupedDimensionKeys::filtered(&load, &query.filter()?);
         for group in [&all]
             .into_iter()
             .chain(&top(&load, &all, query.group_by.as_ref())?)
@@ -74,7 +74,7 @@ pub(super) async fn metrics(
 }
 
 pub(super) async fn keys(
-    region: &InsightsRegion,
+    region: &InsightsRegionDependencies,
     resource: &str,
     input: &Input,
 ) -> Result<Value, ApiCallError> {
@@ -87,20 +87,20 @@ pub(super) async fn keys(
     let load = region
         .read(resource, QueryTimeRange::whole(seconds.clone()))
         .await?;
-    let all = DimensionKeyGroup::filtered(&load, &query.filter()?);
-    let total = |group: &DimensionKeyGroup| {
+    let all = GroupedDimensionKeys::filtered(&load, &query.filter()?);
+    let total = |group: &GroupedDimensionKeys| {
         load.slots
             .get(&seconds.start)
             .map(|slot| statistic(group, slot))
     };
     let partitions =
         Some(top(&load, &all, input.partition_by.parse()?.as_ref())?).filter(|it| !it.is_empty());
-    let each_partition = |show: &dyn Fn(&DimensionKeyGroup) -> Value| {
+    let each_partition = |show: &dyn Fn(&GroupedDimensionKeys) -> Value| {
         partitions
             .as_ref()
             .map(|all| Value::from_iter(all.iter().map(show)))
     };
-    let key = |group: &DimensionKeyGroup| {
+    let key = |group: &GroupedDimensionKeys| {
         json!({
             "Dimensions": group.values,
             "Total": total(group),
@@ -116,7 +116,7 @@ pub(super) async fn keys(
 }
 
 pub(super) async fn details(
-    region: &InsightsRegion,
+    region: &InsightsRegionDependencies,
     resource: &str,
     input: &Input,
 ) -> Result<Value, ApiCallError> {

@@ -6,8 +6,8 @@ use quorate_wire::framework::{ApiCallError, require};
 use serde::Deserialize;
 
 use super::model::Input;
-use crate::load::{PeriodSamples, QueryTimeRange};
-use crate::load_grouping::{DIMENSIONS, DimensionKeyGroup, LoadDimension};
+use crate::load_grouping::{DIMENSIONS, GroupedDimensionKeys, LoadDimension};
+use crate::session_counts::{PeriodSamples, QueryTimeRange};
 
 pub(super) const METRICS: [&str; 2] = ["db.load", "db.sampledload"];
 /// The only counter metric. Tools divide the load by it, or draw it as the load's limit.
@@ -85,7 +85,7 @@ impl MetricQuery {
 
     pub(super) fn statistic(
         &self,
-    ) -> Result<fn(&DimensionKeyGroup, &PeriodSamples) -> f64, ApiCallError> {
+    ) -> Result<fn(&GroupedDimensionKeys, &PeriodSamples) -> f64, ApiCallError> {
         let is_total = self.is_total();
         match self
             .metric
@@ -99,7 +99,7 @@ impl MetricQuery {
             Some((_, "max")) if is_total => {
                 Ok(|_, slot| slot.extremes.unwrap_or_default()[1] as f64)
             }
-            Some((_, "sum")) => Ok(DimensionKeyGroup::sum),
+            Some((_, "sum")) => Ok(GroupedDimensionKeys::sum),
             Some((_, "sample_count")) => Ok(|_, slot| slot.samples as f64),
             _ => Err(ApiCallError::Invalid(format!(
                 "The metric {:.100} is not offered. Use db.load with .avg, .sum or .sample_count, or without a group or filter with .min or .max. Counters other than {VCPUS} are in CloudWatch.",

@@ -15,17 +15,17 @@ use serde_json::{Map, Value, json};
 use super::model::{Input, Op};
 use super::operations;
 use crate::load_grouping::LoadDimension;
-use crate::region_history::InsightsRegion;
+use crate::region_history::InsightsRegionDependencies;
 
 /// Performance Insights, in all regions that this gateway serves.
 #[derive(Clone)]
-pub struct InsightsService(pub Vec<InsightsRegion>);
+pub struct InsightsService(pub Vec<InsightsRegionDependencies>);
 
 impl InsightsService {
     pub(super) fn region(
         &self,
         call: &AuthenticatedApiCall,
-    ) -> Result<&InsightsRegion, ApiCallError> {
+    ) -> Result<&InsightsRegionDependencies, ApiCallError> {
         self.0
             .iter()
             .find(|it| it.name == call.region)

@@ -7,8 +7,8 @@ use quorate_wire::model::OperationEnum;
 use super::encryption::EncryptionParameters;
 use super::request::KmsRequest;
 use crate::api::model::Op;
-use crate::key_permissions::{on_key, with_context, with_spec};
 use crate::policy_and_grants::{Grant, GrantConstraint};
+use crate::required_permissions::{on_key, with_context, with_spec};
 
 fn with_constraint(need: RequiredPermission, grant: &Grant) -> RequiredPermission {
     let (kind, context) = match &grant.constraint {

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 
 use quorate_base::RegionName;
 use quorate_control::{Catalog, retry};
-use quorate_wire::service::{AuthenticatedApiCall, CallHandlingSide};
+use quorate_wire::service::{AuthenticatedApiCall, LocalOrUpstreamHandling};
 
 use super::request::KmsRequest;
 use crate::api::model::{Input, Op};
@@ -106,7 +106,7 @@ async fn dispatch(request: KmsRequest<'_>) -> OperationResult {
 
 /// Decides whether a call is served here or forwarded. New keys are made at the forwarded endpoint, whose services need them.
 /// Keys from before KMS was forwarded stay here.
-fn side(request: &KmsRequest<'_>) -> Result<CallHandlingSide, ApiCallError> {
+fn side(request: &KmsRequest<'_>) -> Result<LocalOrUpstreamHandling, ApiCallError> {
     let input = request.input;
     let members = [&input.key_id, &input.target_key_id, &input.alias_name];
     for name in members.into_iter().filter_map(TrackedParameter::text) {
@@ -114,17 +114,17 @@ fn side(request: &KmsRequest<'_>) -> Result<CallHandlingSide, ApiCallError> {
         let is_of_tables = request.operation == Op::DescribeKey
             && request.arn_of(name) == request.arn("alias/aws/dynamodb");
         if is_of_tables || find::<KmsKey>(request.view(), name)?.is_some() {
-            return Ok(CallHandlingSide::Here);
+            return Ok(LocalOrUpstreamHandling::Here);
         }
     }
     let is_first_page = request.is_joined() && input.marker.get().is_none();
     Ok(match request.operation {
-        Op::ListKeys if is_first_page => CallHandlingSide::Both("Keys"),
-        Op::ListAliases if is_first_page => CallHandlingSide::Both("Aliases"),
+        Op::ListKeys if is_first_page => LocalOrUpstreamHandling::Both("Keys"),
+        Op::ListAliases if is_first_page => LocalOrUpstreamHandling::Both("Aliases"),
         _ if request.ciphertexts_key().is_ok() || request.named_grant().is_ok() => {
-            CallHandlingSide::Here
+            LocalOrUpstreamHandling::Here
         }
-        _ => CallHandlingSide::There,
+        _ => LocalOrUpstreamHandling::There,
     })
 }
 
@@ -152,12 +152,12 @@ impl FrameworkServiceSpec for KmsService {
         Self::FORMAT.decode(call)
     }
 
-    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> LocalOrUpstreamHandling {
         // Forward the call if it cannot be read here: the external endpoint may know a region that Quorate does not. A catalog
         // error is ignored, as the call itself will hit it again.
         self.read(parsed)
-            .map_or(CallHandlingSide::There, |request| {
-                side(&request).unwrap_or(CallHandlingSide::Here)
+            .map_or(LocalOrUpstreamHandling::There, |request| {
+                side(&request).unwrap_or(LocalOrUpstreamHandling::Here)
             })
     }
 

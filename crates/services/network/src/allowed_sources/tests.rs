@@ -13,12 +13,12 @@ fn admitted(restriction: Option<&SourceRestriction>) -> Vec<&'static str> {
 }
 
 fn at_endpoint(region: &TestRegion, endpoint: &str) -> Vec<&'static str> {
-    let admission = RegionSourceRestrictions::read(region.view(), SERVICES).unwrap();
+    let admission = SourceRestrictionsByPort::read(region.view(), SERVICES).unwrap();
     admitted(admission.endpoints.get(&at(endpoint)))
 }
 
 fn at_server(region: &TestRegion, address: SocketAddr) -> Vec<&'static str> {
-    let admission = RegionSourceRestrictions::read(region.view(), SERVICES).unwrap();
+    let admission = SourceRestrictionsByPort::read(region.view(), SERVICES).unwrap();
     admitted(admission.servers_at(address.ip(), [address]).get(&address))
 }
 

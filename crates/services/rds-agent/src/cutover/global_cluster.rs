@@ -13,14 +13,14 @@ use quorate_rds::blue_green::{BlueGreenDatabase, BlueGreenWriter};
 use quorate_rds::clusters::model::{
     Cluster, CrossRegionClusterSource, GlobalMembership, WriterDemotion,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::global::{
     GlobalCluster, GlobalPrimaryChange, GlobalRecordSynchronizer, begin_rebuild, member_of, write,
 };
 use quorate_region::transport::RpcRouter;
 use tokio::time::{sleep, timeout};
 
-use super::lag_tracker::SecondaryLagTracker;
+use super::secondary_lag::SecondaryLagTracker;
 use super::writer_rpc::CutoverRequest;
 use crate::{NodeAgentContext, ReconcileError};
 
@@ -100,7 +100,7 @@ struct GlobalWriterPassContext<'a> {
 
 /// The state that a global cluster's writer task keeps between reconcile passes.
 #[derive(Default)]
-struct GlobalWriterState {
+struct GlobalClusterTaskState {
     heartbeats: SecondaryLagTracker,
     stuck_since: Option<Instant>,
     rebuilt_at: Option<Instant>,
@@ -111,7 +111,7 @@ pub(super) async fn run(host: Arc<NodeAgentContext>, id: String, writer: BlueGre
         .catalog
         .view()
         .watch(&[key_of::<GlobalCluster>(&id), key_of::<Cluster>("")]);
-    let mut memory = GlobalWriterState::default();
+    let mut memory = GlobalClusterTaskState::default();
     loop {
         changes.mark_unchanged();
         if let Err(error) = step(&host, &id, &writer, &mut memory).await {
@@ -125,7 +125,7 @@ async fn step(
     host: &NodeAgentContext,
     id: &str,
     writer: &BlueGreenWriter,
-    memory: &mut GlobalWriterState,
+    memory: &mut GlobalClusterTaskState,
 ) -> Result<(), ReconcileError> {
     let view = host.catalog.view();
     let Some((global, cluster)) = view.read::<GlobalCluster>(id)?.zip(member_of(view, id)?) else {
@@ -172,7 +172,7 @@ async fn step(
             step.follow(server.is_streaming().await?, memory).await
         }
         (None, None) => {
-            *memory = GlobalWriterState::default();
+            *memory = GlobalClusterTaskState::default();
             Ok(())
         }
         _ => Ok(()),
@@ -325,7 +325,7 @@ impl GlobalWriterPassContext<'_> {
     async fn rejoin(
         &self,
         end: &CutoverLogPosition,
-        memory: &mut GlobalWriterState,
+        memory: &mut GlobalClusterTaskState,
     ) -> Result<(), ReconcileError> {
         let lost = self
             .global
@@ -346,7 +346,7 @@ impl GlobalWriterPassContext<'_> {
         &self,
         why: &str,
         keeps_data: bool,
-        memory: &mut GlobalWriterState,
+        memory: &mut GlobalClusterTaskState,
     ) -> Result<(), ReconcileError> {
         if self.own.rebuild.is_none()
             && memory
@@ -374,7 +374,7 @@ impl GlobalWriterPassContext<'_> {
     async fn follow(
         &self,
         streams: bool,
-        memory: &mut GlobalWriterState,
+        memory: &mut GlobalClusterTaskState,
     ) -> Result<(), ReconcileError> {
         let primary = self.heartbeat(&mut memory.heartbeats).await?;
         let is_streaming = streams && primary.is_some() && self.own.rebuild.is_none();
@@ -388,7 +388,7 @@ impl GlobalWriterPassContext<'_> {
             };
             self.host
                 .catalog
-                .commit(transitions::change(self.cluster, &next))
+                .commit(record_changes::change(self.cluster, &next))
                 .await?;
             return Ok(());
         }

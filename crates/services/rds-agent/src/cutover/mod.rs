@@ -4,7 +4,7 @@
 
 mod blue_green;
 mod global_cluster;
-mod lag_tracker;
+mod secondary_lag;
 mod table_comparison;
 mod tasks;
 mod writer_rpc;

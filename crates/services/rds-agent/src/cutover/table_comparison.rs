@@ -5,7 +5,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use quorate_engines::{CutoverOperations, CutoverTable};
+use quorate_engines::{BlueSideTable, CutoverOperations};
 use quorate_rds::blue_green::BlueGreenDatabase;
 
 use super::writer_rpc::{CutoverRequest, REACH_WITHIN};
@@ -95,7 +95,7 @@ impl BlueGreenComparison<'_> {
 
     async fn checksums_at_one_position(
         &self,
-        table: &CutoverTable,
+        table: &BlueSideTable,
     ) -> Result<[String; 2], ReconcileError> {
         loop {
             self.catch_up().await?;
@@ -116,7 +116,7 @@ impl BlueGreenComparison<'_> {
     /// taken.
     async fn checksums(
         &self,
-        table: &CutoverTable,
+        table: &BlueSideTable,
         hold: Option<(Box<dyn Send>, Instant)>,
     ) -> Result<Option<[String; 2]>, ReconcileError> {
         let (own, ticket) = tokio::join!(

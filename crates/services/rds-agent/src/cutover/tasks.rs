@@ -18,7 +18,7 @@ use crate::NodeAgentContext;
 pub(super) const POLL_EVERY: Duration = Duration::from_millis(5);
 
 #[derive(Clone, PartialEq)]
-enum CutoverDuty {
+enum SwitchoverAssignment {
     Deployment(blue_green::BlueGreenDuty),
     /// A writer's work for the global cluster with this resource id.
     Global(String),
@@ -30,7 +30,7 @@ pub(crate) async fn run(host: &Arc<NodeAgentContext>) {
         key_of::<Instance>(""),
         key_of::<Cluster>(""),
     ]);
-    let mut tasks: Vec<((CutoverDuty, BlueGreenWriter), JoinSet<()>)> = Vec::new();
+    let mut tasks: Vec<((SwitchoverAssignment, BlueGreenWriter), JoinSet<()>)> = Vec::new();
     loop {
         match duties(host) {
             Ok(mut due) => {
@@ -51,16 +51,21 @@ pub(crate) async fn run(host: &Arc<NodeAgentContext>) {
     }
 }
 
-async fn perform(host: Arc<NodeAgentContext>, (duty, writer): (CutoverDuty, BlueGreenWriter)) {
+async fn perform(
+    host: Arc<NodeAgentContext>,
+    (duty, writer): (SwitchoverAssignment, BlueGreenWriter),
+) {
     match duty {
-        CutoverDuty::Global(id) => global_cluster::run(host, id, writer).await,
-        CutoverDuty::Deployment(duty) => {
+        SwitchoverAssignment::Global(id) => global_cluster::run(host, id, writer).await,
+        SwitchoverAssignment::Deployment(duty) => {
             blue_green::BlueGreenTask { host, duty, writer }.run().await
         }
     }
 }
 
-fn duties(host: &NodeAgentContext) -> Result<Vec<(CutoverDuty, BlueGreenWriter)>, CatalogError> {
+fn duties(
+    host: &NodeAgentContext,
+) -> Result<Vec<(SwitchoverAssignment, BlueGreenWriter)>, CatalogError> {
     let view = host.catalog.view();
     let mut due = Vec::new();
     let mut add = |duty, side: Option<&BlueGreenDatabase>| {
@@ -74,7 +79,7 @@ fn duties(host: &NodeAgentContext) -> Result<Vec<(CutoverDuty, BlueGreenWriter)>
         let pair = LoadedBlueGreenDeployment::read(view, stored)?;
         for (is_blue, side) in [(true, &pair.blue), (false, &pair.green)] {
             add(
-                CutoverDuty::Deployment(blue_green::BlueGreenDuty {
+                SwitchoverAssignment::Deployment(blue_green::BlueGreenDuty {
                     id: pair.stored.id.clone(),
                     stage: pair.stage().clone(),
                     is_blue,
@@ -87,7 +92,7 @@ fn duties(host: &NodeAgentContext) -> Result<Vec<(CutoverDuty, BlueGreenWriter)>
     for stored in view.select(|it: &Cluster| it.global.is_some())? {
         if let Some(own) = stored.record.global.clone() {
             add(
-                CutoverDuty::Global(own.global),
+                SwitchoverAssignment::Global(own.global),
                 Some(&BlueGreenDatabase::Cluster(stored)),
             );
         }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use quorate_control::NodeRecord;
 use quorate_engines::{
-    CutoverLogPosition, CutoverSequenceValue, CutoverTable, PendingTableChecksum, SqlServer,
+    BlueSideTable, CutoverLogPosition, CutoverSequenceValue, PendingTableChecksum, SqlServer,
 };
 use quorate_rds::blue_green::BlueGreenDatabase;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
@@ -31,9 +31,9 @@ pub(super) enum CutoverRequest {
     /// Waits until this log position is applied, for up to `REACH_WITHIN`.
     Reach(CutoverLogPosition),
     /// Opens a read snapshot of a table. The reply is a ticket that identifies the snapshot in a `Checksum` request.
-    Snapshot(CutoverTable),
+    Snapshot(BlueSideTable),
     Checksum(String),
-    Refresh(CutoverTable),
+    Refresh(BlueSideTable),
     Complete(Vec<CutoverSequenceValue>),
     /// A user and the hash of its password.
     Password(String, String),

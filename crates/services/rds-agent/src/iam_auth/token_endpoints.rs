@@ -7,7 +7,7 @@ use quorate_base::RegionName;
 use quorate_control::{Catalog, CatalogError, EndpointAddress, StoredRecord, endpoint_name};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::clusters::multi_az_endpoints;
-use quorate_rds::clusters::transitions::{endpoints, member_endpoint_id};
+use quorate_rds::clusters::record_changes::{endpoints, member_endpoint_id};
 use quorate_rds::model::Instance;
 use quorate_wire::tags::Tag;
 

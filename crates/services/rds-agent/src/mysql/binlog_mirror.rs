@@ -11,8 +11,8 @@ use bytes::Bytes;
 use quorate_base::{Epoch, NodeId};
 use quorate_control::NodeRecord;
 use quorate_mysql::{
-    BinlogFileExtent, BinlogMirror, BinlogRange, CompleteBinlogMirror, MysqlPaths, RunningMysql,
-    is_log_read_by_users, number_log_apart,
+    BinlogFileByteRange, BinlogFileExtent, BinlogMirror, CompleteBinlogMirror, MysqlPaths,
+    RunningMysql, is_log_read_by_users, number_log_apart,
 };
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 use serde::de::DeserializeOwned;
@@ -44,7 +44,7 @@ struct MirroredPrimary {
 /// The tasks that fill or remove a standby's mirror of its primary's binlog.
 #[derive(Default)]
 pub(crate) struct BinlogMirrorTasks {
-    pull: Option<BinlogPullTask>,
+    pull: Option<BinlogMirrorTask>,
     /// The task that removes a binlog mirror's folder that is no longer needed.
     removal: Option<JoinHandle<()>>,
     /// Whether the last promotion preserved the old primary's binlog positions.
@@ -52,7 +52,7 @@ pub(crate) struct BinlogMirrorTasks {
 }
 
 /// The task that keeps a standby's mirror of its primary's binlog up to date. It ends when this is dropped.
-struct BinlogPullTask {
+struct BinlogMirrorTask {
     primary: MirroredPrimary,
     /// Whether the task's first attempt to fetch the primary's binlog has finished, successfully or not.
     has_tried: Arc<AtomicBool>,
@@ -73,7 +73,8 @@ pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let own = host.clone();
     router.on(
         RANGE_METHOD,
-        move |_: AuthenticatedRpcCaller, (primary, range): (MirroredPrimary, BinlogRange)| {
+        move |_: AuthenticatedRpcCaller,
+              (primary, range): (MirroredPrimary, BinlogFileByteRange)| {
             let server = server_of(&own, &primary);
             async move {
                 let read = server?.read_log(range).await;
@@ -120,7 +121,7 @@ impl LocalMember {
             return Ok(!pull.has_tried.load(Ordering::Relaxed));
         }
         if self.drop_mirror().await? {
-            self.mirroring.pull = Some(BinlogPullTask::begin(
+            self.mirroring.pull = Some(BinlogMirrorTask::begin(
                 &self.host,
                 &self.mysql_paths()?,
                 primary,
@@ -186,12 +187,12 @@ impl LocalMember {
     }
 }
 
-impl BinlogPullTask {
+impl BinlogMirrorTask {
     fn begin(
         host: &Arc<NodeAgentContext>,
         paths: &MysqlPaths,
         primary: MirroredPrimary,
-    ) -> BinlogPullTask {
+    ) -> BinlogMirrorTask {
         let stop = CancellationToken::new();
         let has_tried = Arc::new(AtomicBool::new(false));
         let puller = BinlogPuller {
@@ -200,7 +201,7 @@ impl BinlogPullTask {
             primary: primary.clone(),
             stop: stop.clone(),
         };
-        BinlogPullTask {
+        BinlogMirrorTask {
             primary,
             task: tokio::spawn(puller.run(has_tried.clone())),
             has_tried,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_control::CatalogError;
 use quorate_mysql::{
-    FollowerSourceSettings, FollowerStatus, RunningMysql, StopPointOutcome, StopPointRequest,
+    FollowerSourceSettings, FollowerStatus, ReplicateUntilRequest, RunningMysql, StopPointOutcome,
     delay_in_force, replica_delay, set_source,
 };
 use quorate_rds::model::{EventCategory, Instance};
@@ -33,7 +33,7 @@ impl LocalMember {
             assignment.instance().is_replication_paused
                 && state.is_none_or(|state| !state.streaming)
         };
-        let is_paused = is_paused || StopPointRequest::read(server).await?.is_some();
+        let is_paused = is_paused || ReplicateUntilRequest::read(server).await?.is_some();
         self.note_pause(assignment, is_paused).await?;
         Ok(is_paused)
     }
@@ -45,9 +45,10 @@ impl LocalMember {
         server: &RunningMysql,
         source: &FollowerSourceSettings,
     ) -> Result<bool, ReconcileError> {
-        let (Some(run), Some(engine)) =
-            (StopPointRequest::read(server).await?, self.engine.as_mut())
-        else {
+        let (Some(run), Some(engine)) = (
+            ReplicateUntilRequest::read(server).await?,
+            self.engine.as_mut(),
+        ) else {
             return Ok(false);
         };
         let followed = engine.follows.clone();
@@ -81,7 +82,7 @@ impl LocalMember {
         server: &RunningMysql,
         within: Duration,
     ) -> Result<(), ReconcileError> {
-        let Some(run) = StopPointRequest::read(server).await? else {
+        let Some(run) = ReplicateUntilRequest::read(server).await? else {
             return Ok(());
         };
         let end = run.wait(server, within).await?;
@@ -92,7 +93,7 @@ impl LocalMember {
         &self,
         assignment: &MemberAssignment,
         server: &RunningMysql,
-        run: &StopPointRequest,
+        run: &ReplicateUntilRequest,
         end: StopPointOutcome,
     ) -> Result<(), ReconcileError> {
         run.close(server, end).await?;

@@ -14,10 +14,10 @@ use quorate_engines::{
     MemberPaths, MemberRole, TableChecksumPass, UpgradeTool,
 };
 use quorate_integrity::{
-    BadPage, ExtentCheckDepth, InnodbPageFormat, PageFormat, RecoverableLogEnd,
+    ExtentCheckDepth, FirstBadPage, InnodbPageFormat, PageFormat, RecoverableLogEnd,
 };
 use quorate_mysql::{
-    MysqlPaths, MysqlUpgradeTool, RunningMysql, admin_password, check_data, describe_mysql,
+    MysqlMajorUpgradeJob, MysqlPaths, RunningMysql, admin_password, check_data, describe_mysql,
     forget_delay, last_transaction, log_ends_before, major_version_of, reset_replication,
     scan_logs,
 };
@@ -25,22 +25,22 @@ use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::model::{ArchivedLogOffset, LogToReplay, MajorUpgrade, Snapshot};
 use quorate_rds::offerings::EngineProgram;
 
+use crate::archived_log_fetch::RestoreLogFolder;
 use crate::assignment::MemberAssignment;
 use crate::dependencies::NodeAgentContext;
 use crate::engine_start::EngineStartOptions;
-use crate::engine_traits::{InstanceEngine, InstanceServer};
-use crate::log_download::RestoreLogFolder;
-use crate::log_end_comparison::{LogEndPosition, read_log};
+use crate::engine_traits::{InstanceServer, OfflineEngineOperations};
 use crate::member_state::{LocalMember, RunningEngine};
 use crate::mysql::snapshot::MysqlSnapshotSource;
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
 use crate::snapshot_attempt::{SnapshotAttemptInputs, SnapshotCopyMethod};
+use crate::startup_log_comparison::{LogEndPosition, read_log};
 
 pub(crate) struct MysqlEngine;
 
 #[async_trait]
-impl InstanceEngine for MysqlEngine {
+impl OfflineEngineOperations for MysqlEngine {
     fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError> {
         Ok(member.mysql_paths()?.holds_data())
     }
@@ -120,7 +120,7 @@ impl InstanceEngine for MysqlEngine {
         member: &LocalMember,
         assignment: &MemberAssignment,
         check: ExtentCheckDepth,
-    ) -> Result<Vec<BadPage>, ReconcileError> {
+    ) -> Result<Vec<FirstBadPage>, ReconcileError> {
         // InnoDB keeps each file's length in its header, and refuses a table that is missing.
         let mut lost = member.older_tables().await?;
         lost.extend(member.missing_log().await?);
@@ -163,7 +163,7 @@ impl InstanceEngine for MysqlEngine {
         assignment: &MemberAssignment,
         only: Option<&[PathBuf]>,
         _bytes_per_s: u64,
-    ) -> Result<Vec<BadPage>, ReconcileError> {
+    ) -> Result<Vec<FirstBadPage>, ReconcileError> {
         if let Err(error) = member.restore_log(assignment).await {
             tracing::warn!(instance = %assignment.id(), %error, "a deleted binary log was not restored");
         }
@@ -420,7 +420,7 @@ impl InstanceServer for RunningMysql {
         wanted: &MajorUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
-        Ok(Arc::new(MysqlUpgradeTool {
+        Ok(Arc::new(MysqlMajorUpgradeJob {
             tool: member.upgrade_target_mysql(assignment.instance(), wanted, place)?,
             server: self,
         }))

@@ -12,8 +12,8 @@ use quorate_mysql::{
     has_damaged_replication_files, keep_applying, keep_last_log, keep_logs, keep_own_accounts,
     reset_replication, resume_receiving, set_source, undo_unanswered,
 };
+use quorate_rds::decide::follower_recopy::STREAM_TIMEOUT;
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
-use quorate_rds::decide::replication_stream::STREAM_TIMEOUT;
 use quorate_rds::model::{
     CopyLifecycleState, EventCategory, MemberReport, QueuedInstanceOperation,
     ReportedMemberEngineState, TakeoverReadiness,
@@ -21,9 +21,9 @@ use quorate_rds::model::{
 use quorate_rds::offerings::EngineProgram;
 
 use crate::assignment::MemberAssignment;
-use crate::log_end_comparison::read_log;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
+use crate::startup_log_comparison::read_log;
 use crate::sync_replication::SyncStandbyTracker;
 
 /// MariaDB's error code for a binlog position that the source does not have, or has purged.

@@ -13,7 +13,7 @@ use quorate_mysql::{
     install_in_place, keep_external_source, keep_logs, keep_own_accounts, logged_caveats,
     note_disabled_events, purge_logs_beyond, server_id, set_audit,
 };
-use quorate_rds::decide::member::ObservedDataState;
+use quorate_rds::decide::member::OnDiskDataState;
 use quorate_rds::model::{EventCategory, TopologyRole};
 use quorate_rds::offerings::{AuditPluginSetting, EngineProgram, audit_settings};
 use quorate_region::EngineCertificateIssuer;
@@ -128,7 +128,7 @@ impl LocalMember {
         let topology = &instance.topology;
         Ok(match topology.role_of(&self.host.config.node) {
             Some(TopologyRole::Standby) => match self.copy(instance)? {
-                ObservedDataState::Led(_) => SemiSyncRole::Returns,
+                OnDiskDataState::Led(_) => SemiSyncRole::Returns,
                 _ => SemiSyncRole::Answers,
             },
             // A standby that restarts during its promotion keeps the semi-sync replica role: it has yet to apply the events that it

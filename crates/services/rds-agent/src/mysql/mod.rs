@@ -10,7 +10,7 @@ mod replica_local_data;
 mod replica_seed;
 mod snapshot;
 mod standby_monitor;
-mod table_version_check;
+mod table_staleness_check;
 mod temporary_server;
 
 pub(super) use binlog_mirror::{BinlogMirrorTasks, route};

@@ -9,7 +9,7 @@ use quorate_engines::{EngineError, truncate_gradually};
 use quorate_integrity::{InnodbPageFormat, PageScrubPass};
 use quorate_mysql::{CopyPauseMode, DataCopyTargetServer, RunningMysql, admin_password};
 use quorate_rds::model::SnapshotObject;
-use quorate_rds::snapshot_packs::SnapshotPacker;
+use quorate_rds::snapshot_pack_transfer::SnapshotPacker;
 use tokio::task::spawn_blocking;
 
 use crate::assignment::MemberAssignment;

@@ -6,9 +6,9 @@ use quorate_postgres::{RunningPostgres, holds_replay_back, scan_wal};
 use quorate_rds::model::{Instance, TopologyRole};
 
 use crate::assignment::MemberAssignment;
-use crate::log_end_comparison::read_log;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
+use crate::startup_log_comparison::read_log;
 
 impl LocalMember {
     /// Makes the settings that hold replay back fit this member: a standby shares its parameter group with the primary's replicas.

@@ -13,7 +13,7 @@ use quorate_engines::{
     EngineParameterInfo, MemberPaths, TableChecksumPass, TimelineWalPosition, UpgradeTool,
 };
 use quorate_integrity::{
-    BadPage, ExtentCheckDepth, PageFormat, PostgresPageFormat, RecoverableLogEnd,
+    ExtentCheckDepth, FirstBadPage, PageFormat, PostgresPageFormat, RecoverableLogEnd,
 };
 use quorate_postgres::{
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, describe_postgres,
@@ -22,23 +22,23 @@ use quorate_postgres::{
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::model::{ArchivedLogOffset, LogToReplay, MajorUpgrade, Snapshot};
 
+use crate::archived_log_fetch::RestoreLogFolder;
 use crate::assignment::MemberAssignment;
 use crate::dependencies::NodeAgentContext;
 use crate::engine_start::{EngineStartOptions, START_TIMEOUT};
-use crate::engine_traits::{InstanceEngine, InstanceServer};
-use crate::log_download::RestoreLogFolder;
-use crate::log_end_comparison::{LogEndPosition, read_log};
+use crate::engine_traits::{InstanceServer, OfflineEngineOperations};
 use crate::member_state::{LocalMember, RunningEngine};
 use crate::postgres::primary::keep_slots;
 use crate::postgres::snapshot::PostgresSnapshotSource;
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::{SnapshotError, is_last_attempt};
 use crate::snapshot_attempt::{SnapshotAttemptInputs, SnapshotCopyMethod};
+use crate::startup_log_comparison::{LogEndPosition, read_log};
 
 pub(crate) struct PostgresEngine;
 
 #[async_trait]
-impl InstanceEngine for PostgresEngine {
+impl OfflineEngineOperations for PostgresEngine {
     fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError> {
         Ok(member.paths.data_state() == DataFolderState::Whole)
     }
@@ -111,7 +111,7 @@ impl InstanceEngine for PostgresEngine {
         member: &LocalMember,
         assignment: &MemberAssignment,
         check: ExtentCheckDepth,
-    ) -> Result<Vec<BadPage>, ReconcileError> {
+    ) -> Result<Vec<FirstBadPage>, ReconcileError> {
         member.lost_since_checkpoint(assignment, check).await
     }
 
@@ -151,7 +151,7 @@ impl InstanceEngine for PostgresEngine {
         assignment: &MemberAssignment,
         only: Option<&[PathBuf]>,
         bytes_per_s: u64,
-    ) -> Result<Vec<BadPage>, ReconcileError> {
+    ) -> Result<Vec<FirstBadPage>, ReconcileError> {
         let (data, control) = (
             member.paths.data(),
             member.tools(assignment)?.controldata().await?,

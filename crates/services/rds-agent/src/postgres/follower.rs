@@ -8,24 +8,24 @@ use quorate_control::MemberReconcileOutcome;
 use quorate_engines::{EngineError, MemberRole, StopMode, WalPosition};
 use quorate_integrity::ExtentCheckDepth;
 use quorate_postgres::{
-    RewindOutcome, RunningPostgres, SlotTakeover, StandbyWalRetention, scan_wal,
+    RewindOutcome, RunningPostgres, SlotTakeover, StandbySlotWalRetention, scan_wal,
+};
+use quorate_rds::decide::follower_recopy::{
+    RecopyDecision, RecopyInputs, RecopyState, decide_stream,
 };
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
-use quorate_rds::decide::replication_stream::{
-    RecopyInputs, RecopyState, RecopyStep, decide_stream,
-};
 use quorate_rds::model::{
     CopyLifecycleState, MemberReport, ReportedMemberEngineState, TakeoverReadiness, TopologyRole,
 };
 use tokio::net::TcpStream;
 
 use crate::assignment::MemberAssignment;
-use crate::log_end_comparison::read_log;
 use crate::member_state::LocalMember;
 use crate::postgres::RecopyBackoff;
 use crate::postgres::logical_slots::restore_logical_slots;
 use crate::postgres::primary::keep_slots;
 use crate::reconcile_loop::ReconcileError;
+use crate::startup_log_comparison::read_log;
 use crate::sync_replication::SyncStandbyTracker;
 
 impl LocalMember {
@@ -186,22 +186,22 @@ impl LocalMember {
             silent_for,
             fresh,
         });
-        let is_kept = step == RecopyStep::Copy && assignment.may_hold_own_data(facts);
+        let is_kept = step == RecopyDecision::Copy && assignment.may_hold_own_data(facts);
         if facts.is_replica {
             let why = "The read replica gets no more log from its source. It is delayed, so it is not copied afresh. Set its delay to 0";
             self.note_broken(assignment, is_kept.then(|| why.to_owned()))
                 .await?;
         }
         match (step, upstream) {
-            (RecopyStep::Copy, Some(upstream)) if !is_kept && !self.tries.is_backing_off() => {
+            (RecopyDecision::Copy, Some(upstream)) if !is_kept && !self.tries.is_backing_off() => {
                 tracing::warn!(instance = %assignment.id(), "the follower receives no stream: a fresh copy is made beside the current one");
                 let version = &assignment.instance().settings.engine_version;
                 if let Err(e) = self.begin_fresh(assignment, upstream, version) {
                     self.note_no_copy(assignment, &e);
                 }
             }
-            (RecopyStep::Discard, _) => self.discard_fresh()?,
-            (RecopyStep::Take, _) => {
+            (RecopyDecision::Discard, _) => self.discard_fresh()?,
+            (RecopyDecision::Take, _) => {
                 self.take_fresh(assignment).await?;
                 return Ok(MemberReconcileOutcome::Done);
             }
@@ -361,7 +361,7 @@ impl LocalMember {
         let Some(engine) = self.engine.as_mut() else {
             return Ok(());
         };
-        engine.slot_retention = StandbyWalRetention::default();
+        engine.slot_retention = StandbySlotWalRetention::default();
         let slots = SlotTakeover::prepare(server).await;
         server.promote(PROMOTE_TIMEOUT).await?;
         restore_logical_slots(&self.host, assignment, server, slots).await?;

@@ -1,6 +1,6 @@
 //! Finds the host's PostgreSQL installation that can run a given version's data.
 
-use quorate_postgres::PostgresEnvironment;
+use quorate_postgres::PostgresNodeContext;
 use quorate_rds::offerings::EngineProgram;
 
 use crate::dependencies::NodeAgentContext;
@@ -9,7 +9,7 @@ use crate::version_selection::{choose, polled_at};
 
 impl NodeAgentContext {
     /// The PostgreSQL installation that can run this version's data, with its OS user and supervisor program (guard).
-    pub fn postgres(&self, engine_version: &str) -> Result<PostgresEnvironment, ReconcileError> {
+    pub fn postgres(&self, engine_version: &str) -> Result<PostgresNodeContext, ReconcileError> {
         let installs = self.installs();
         let install = choose(
             EngineProgram::Postgres,
@@ -17,7 +17,7 @@ impl NodeAgentContext {
             &installs.postgres,
             |install| install.version().to_string(),
         )?;
-        Ok(PostgresEnvironment {
+        Ok(PostgresNodeContext {
             modules: install.modules(&self.config.folder.with_file_name("modules")),
             install: install.clone(),
             account: self.account.clone(),
@@ -29,7 +29,7 @@ impl NodeAgentContext {
     pub async fn postgres_now(
         &self,
         engine_version: &str,
-    ) -> Result<PostgresEnvironment, ReconcileError> {
+    ) -> Result<PostgresNodeContext, ReconcileError> {
         let host = self.postgres(engine_version)?;
         let old = host.install.clone();
         let install = polled_at(move || old.poll_again()).await?;
@@ -40,7 +40,7 @@ impl NodeAgentContext {
             &present,
             |install| install.version().to_string(),
         )?;
-        Ok(PostgresEnvironment {
+        Ok(PostgresNodeContext {
             install: install.clone(),
             ..host
         })

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use quorate_base::NodeId;
 use quorate_engines::{EngineError, blocking};
 use quorate_integrity::{
-    BAD_PAGES_MAX, BadPage, FilePageVersions, PostgresCheckpoint, logged_files,
+    BAD_PAGES_MAX, FilePageVersions, FirstBadPage, PostgresCheckpoint, logged_files,
 };
 use quorate_postgres::RunningPostgres;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
@@ -138,7 +138,7 @@ impl NodeAgentContext {
 }
 
 /// One comparison of a member's files with another copy's.
-struct PageVersionComparison<'a> {
+struct LostPageScan<'a> {
     member: &'a LocalMember,
     node: NodeId,
     resource_id: String,
@@ -153,12 +153,12 @@ impl LocalMember {
         assignment: &MemberAssignment,
         only: Option<&[PathBuf]>,
         bytes_per_s: u64,
-    ) -> Result<Vec<BadPage>, ReconcileError> {
+    ) -> Result<Vec<FirstBadPage>, ReconcileError> {
         let Some((node, resource_id)) = self.other_copy(assignment) else {
             return Ok(Vec::new());
         };
         let control = self.tools(assignment)?.controldata().await?;
-        let comparison = PageVersionComparison {
+        let comparison = LostPageScan {
             member: self,
             node,
             resource_id,
@@ -187,7 +187,7 @@ impl LocalMember {
     }
 }
 
-impl PageVersionComparison<'_> {
+impl LostPageScan<'_> {
     async fn ask(
         &self,
         after: PathBuf,
@@ -211,7 +211,7 @@ impl PageVersionComparison<'_> {
     async fn confirm(
         &self,
         suspects: Vec<FilePageVersions>,
-    ) -> Result<Vec<BadPage>, ReconcileError> {
+    ) -> Result<Vec<FirstBadPage>, ReconcileError> {
         if suspects.is_empty() {
             return Ok(Vec::new());
         }

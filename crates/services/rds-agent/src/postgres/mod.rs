@@ -1,6 +1,6 @@
 //! PostgreSQL as the engine of a DB instance.
 
-mod checkpoint_extents;
+mod checkpoint_file_sizes;
 mod delayed_replica;
 mod engine;
 mod follower;
@@ -17,4 +17,4 @@ mod wal_repair;
 
 pub(super) use engine::PostgresEngine;
 pub(super) use lost_pages::route as route_page_versions;
-pub(super) use recopy::{RecopyBackoff, ReplacementBaseBackup};
+pub(super) use recopy::{FollowerRecopyTask, RecopyBackoff};

@@ -7,8 +7,8 @@ use quorate_base::{Backoff, UnixMillis};
 use quorate_control::HeavyWorkKind;
 use quorate_engines::{EngineError, MemberMarker, MemberPaths, MemberRole, StopMode};
 use quorate_postgres::PostgresTools;
+use quorate_rds::decide::follower_recopy::RecopyState;
 use quorate_rds::decide::member::{FollowedPrimaryId, UpstreamPrimary};
-use quorate_rds::decide::replication_stream::RecopyState;
 use quorate_rds::model::{EventCategory, Instance, TopologyRole};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -22,14 +22,14 @@ use crate::reconcile_loop::ReconcileError;
 const RECOPY_BACKOFF: Backoff = Backoff::from_millis(3_000, 60_000);
 
 /// A background base backup that is to replace a follower's data. It is cancelled when dropped.
-pub(crate) struct ReplacementBaseBackup {
+pub(crate) struct FollowerRecopyTask {
     lineage: FollowedPrimaryId,
     paths: MemberPaths,
     task: JoinHandle<Result<(), EngineError>>,
     whole: bool,
 }
 
-impl Drop for ReplacementBaseBackup {
+impl Drop for FollowerRecopyTask {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -124,7 +124,7 @@ impl LocalMember {
             grown.notify_one();
             made
         });
-        self.fresh = Some(ReplacementBaseBackup {
+        self.fresh = Some(FollowerRecopyTask {
             lineage: from.lineage.clone(),
             paths,
             task,

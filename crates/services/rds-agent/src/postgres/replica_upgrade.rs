@@ -9,9 +9,9 @@
 use quorate_base::UnixMillis;
 use quorate_control::MemberReconcileOutcome;
 use quorate_engines::StopMode;
+use quorate_rds::decide::follower_recopy::RecopyState;
 use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::decide::member::UpstreamPrimary;
-use quorate_rds::decide::replication_stream::RecopyState;
 use quorate_rds::model::{EventCategory, TopologyRole};
 
 use crate::assignment::{MemberAssignment, upstream_of};

@@ -12,7 +12,7 @@ use quorate_postgres::{
     PgStatReplicationRow, PostgresTools, RunningPostgres, UpstreamSettings, replication_peers,
 };
 use quorate_rds::model::{ArchivedLogPosition, SnapshotObject};
-use quorate_rds::snapshot_packs::SnapshotPacker;
+use quorate_rds::snapshot_pack_transfer::SnapshotPacker;
 use tokio::task::spawn_blocking;
 
 use crate::assignment::MemberAssignment;

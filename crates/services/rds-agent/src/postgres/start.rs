@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_postgres::{PostgresEnvironment, PostgresServer, PostgresTools};
+use quorate_postgres::{PostgresNodeContext, PostgresServer, PostgresTools};
 use quorate_rds::desired_parameters::host_memory_bytes;
 
 use crate::assignment::MemberAssignment;
@@ -73,7 +73,7 @@ impl LocalMember {
     pub(crate) fn postgres(
         &self,
         assignment: &MemberAssignment,
-    ) -> Result<PostgresEnvironment, ReconcileError> {
+    ) -> Result<PostgresNodeContext, ReconcileError> {
         self.host
             .postgres(&assignment.instance().settings.engine_version)
     }

@@ -13,7 +13,7 @@ use super::{describe, green};
 use crate::clusters::parameter_group;
 use crate::instance::create::parameter_group_for;
 use crate::{
-    RdsError, Reply, RequestContext, Result, identifier, invalid, refused, restore_upgrade,
+    HandlerResult, RdsError, RequestContext, Result, identifier, invalid, refused, restore_upgrade,
 };
 
 /// The length limit of a blue side's identifiers, which leaves space for the green side's suffix.
@@ -23,7 +23,7 @@ fn letters(count: usize) -> String {
     (0..count).map(|_| rand::random_range('a'..='z')).collect()
 }
 
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     const NAME: &str = "BlueGreenDeploymentName";
     identifier::new_id(&context.params, NAME)?;
     let name = context.params.required(NAME)?;

@@ -6,7 +6,7 @@ use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 pub(super) const IDENTIFIER: &str = "BlueGreenDeploymentIdentifier";
 
@@ -24,7 +24,7 @@ pub(super) async fn find(
     )?)
 }
 
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let filters = DescribeFilters::read(
         &context.params,
         &[
@@ -57,7 +57,10 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
         .into_result("BlueGreenDeployments", |(_, element)| element))
 }
 
-pub(super) fn reply(context: &RequestContext<'_>, pair: &LoadedBlueGreenDeployment) -> Reply {
+pub(super) fn reply(
+    context: &RequestContext<'_>,
+    pair: &LoadedBlueGreenDeployment,
+) -> HandlerResult {
     Ok(vec![element(context, "BlueGreenDeployment", pair)?])
 }
 

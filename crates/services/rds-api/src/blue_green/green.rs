@@ -6,7 +6,7 @@ use quorate_rds::blue_green::{BlueGreenDatabase, BlueGreenDeployment, GreenSetti
 use quorate_rds::clusters::model::{
     Cluster, ClusterMember, ClusterSettings, MemberIdentifierIndex, ReplicaClusterSource,
 };
-use quorate_rds::clusters::transitions::{self, member_endpoint_id, protocol_of};
+use quorate_rds::clusters::record_changes::{self, member_endpoint_id, protocol_of};
 use quorate_rds::model::{ClientAccessLevel, Instance, InstanceSettings, resource_id};
 
 use crate::clusters::{cluster, restore};
@@ -214,7 +214,7 @@ async fn of_cluster(
     }
     endpoint_allocation::claim_of_cluster(
         context,
-        transitions::insertion(txn, &name, &green),
+        record_changes::insertion(txn, &name, &green),
         &name,
         &green,
     )

@@ -7,7 +7,7 @@ use quorate_rds::model::{DesiredInstanceState, InstanceStatus};
 
 use super::describe::{IDENTIFIER, find, reply, status};
 use crate::clusters::cluster;
-use crate::{RdsError, Reply, RequestContext, Result, instance, invalid};
+use crate::{HandlerResult, RdsError, RequestContext, Result, instance, invalid};
 
 fn refuse<T>(why: impl Into<String>) -> Result<T> {
     Err(RdsError::InvalidDeploymentState(why.into()))
@@ -17,7 +17,7 @@ fn refuse<T>(why: impl Into<String>) -> Result<T> {
 async fn change(
     context: &RequestContext<'_>,
     edit: impl Fn(&mut LoadedBlueGreenDeployment) -> Result<Txn> + Sync,
-) -> Reply {
+) -> HandlerResult {
     retry(|| async {
         let pair = find(context, context.params.required(IDENTIFIER)?).await?;
         let mut next = pair.clone();
@@ -30,7 +30,7 @@ async fn change(
     .await
 }
 
-pub(crate) async fn switch_over(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn switch_over(context: &RequestContext<'_>) -> HandlerResult {
     let seconds @ 30..=3_600 = context.params.integer("SwitchoverTimeout")?.unwrap_or(300) else {
         return invalid("SwitchoverTimeout must be between 30 and 3600 seconds.");
     };
@@ -62,7 +62,7 @@ pub(crate) async fn switch_over(context: &RequestContext<'_>) -> Reply {
     .await
 }
 
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     let deletes_target = context.params.flag("DeleteTarget")?;
     change(context, |pair| {
         if pair.stage().is_switching() || *pair.stage() == BlueGreenStage::Deleting {

@@ -5,7 +5,7 @@ use quorate_backup::{
 };
 use quorate_base::UnixMillis;
 use quorate_control::StoredRecord;
-use quorate_rds::clusters::backup::{bases_of, chains_at, restorable_to};
+use quorate_rds::clusters::backup_roles::{bases_of, chains_at, restorable_to};
 use quorate_rds::clusters::model::{
     Cluster, ClusterContinuousBackup, ClusterRestoreSource, ClusterSnapshot,
 };

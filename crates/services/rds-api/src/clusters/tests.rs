@@ -3,11 +3,11 @@
 mod clusters;
 mod endpoints;
 mod fixture;
-mod groups;
 mod members;
 mod modifications;
 mod multi_az;
 mod mysql;
+mod parameter_groups_and_tags;
 mod replicas;
 mod snapshots;
 mod upgrades;

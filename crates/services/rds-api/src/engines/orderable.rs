@@ -8,13 +8,13 @@ use quorate_wire::xml::XmlElement;
 use crate::engines::AvailableEngines;
 use crate::filter::DescribeFilters;
 use crate::instance::StorageType;
-use crate::{Reply, RequestContext};
+use crate::{HandlerResult, RequestContext};
 
 /// The largest page that AWS gives of orderable options.
 const ORDERABLE_RECORDS_MAX: i64 = 10_000;
 
 /// `DescribeOrderableDBInstanceOptions`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read_within(params, ORDERABLE_RECORDS_MAX)?;
     DescribeFilters::read(params, &[])?;

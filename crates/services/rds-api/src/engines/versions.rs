@@ -9,10 +9,10 @@ use quorate_wire::xml::XmlElement;
 
 use crate::engines::AvailableEngines;
 use crate::filter::DescribeFilters;
-use crate::{Reply, RequestContext};
+use crate::{HandlerResult, RequestContext};
 
 /// `DescribeDBEngineVersions`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(
@@ -106,7 +106,7 @@ fn version_element(
         .with(XmlElement::texts(
             "ExportableLogTypes",
             "member",
-            crate::stored_options::logs_of(engine.name())
+            crate::stored_option_checks::logs_of(engine.name())
                 .iter()
                 .filter(|name| quorate_rds::monitored_instances::is_exportable(name)),
         ))

@@ -3,7 +3,7 @@
 use quorate_base::RegionName;
 use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::transitions::global_endpoint_id;
+use quorate_rds::clusters::record_changes::global_endpoint_id;
 use quorate_rds::global::{
     GlobalCluster, GlobalPrimaryChange, GlobalRecordSynchronizer, member_of,
 };
@@ -12,7 +12,7 @@ use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
 
 use crate::filter::DescribeFilters;
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 pub(super) const IDENTIFIER: &str = "GlobalClusterIdentifier";
 
@@ -65,7 +65,7 @@ pub(super) fn region_of(
         .cloned()
 }
 
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?;
     let filters = DescribeFilters::read(&context.params, &["db-cluster-id", "region"])?;
     let all = if context.params.text(IDENTIFIER).is_some() {
@@ -96,7 +96,11 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
 }
 
 /// Builds the response to a global cluster's change. It first sends the change to the other regions, which clients may call next.
-pub(super) async fn reply(context: &RequestContext<'_>, id: &str, global: GlobalCluster) -> Reply {
+pub(super) async fn reply(
+    context: &RequestContext<'_>,
+    id: &str,
+    global: GlobalCluster,
+) -> HandlerResult {
     copies(context).sync_with_regions(id).await?;
     Ok(vec![element(context, "GlobalCluster", id, global)?])
 }

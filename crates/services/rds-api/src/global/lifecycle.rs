@@ -6,7 +6,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::blue_green::{BlueGreenDatabase, BlueGreenDeployment};
 use quorate_rds::clusters::model::{Cluster, ClusterSettings, WriteHistoryId};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{HostEngineList, Tag, resource_id};
 use quorate_rds::offerings::{ApiEngine, EngineProgram, requested_major};
@@ -18,8 +18,8 @@ use crate::clusters::cluster::{self, lifecycle::require_available};
 use crate::engines::AvailableEngines;
 use crate::instance::validation;
 use crate::{
-    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, invalid, refused,
-    restore_upgrade,
+    HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier, invalid,
+    refused, restore_upgrade,
 };
 
 const OF_SOURCE: [&str; 3] = ["Engine", "EngineVersion", "DatabaseName"];
@@ -30,7 +30,7 @@ const NO_MAJOR_UPGRADE: &str = "A global cluster has its primary's version. Remo
 const PROTECTED: &str =
     "Cannot delete protected Global Cluster, please disable deletion protection and try again.";
 
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = identifier::new_id(params, IDENTIFIER)?;
     let id = resource_id("cluster");
@@ -78,7 +78,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
             };
             txn = endpoint_allocation::claim_of_cluster(
                 context,
-                transitions::change_in(txn, &source, &primary),
+                record_changes::change_in(txn, &source, &primary),
                 &source.id,
                 &primary,
             )
@@ -182,7 +182,7 @@ pub(super) fn require_settled(global: &GlobalCluster) -> Result<()> {
 pub(super) async fn change(
     context: &RequestContext<'_>,
     edit: impl Fn(&mut GlobalCluster) -> Result<()>,
-) -> Reply {
+) -> HandlerResult {
     let id = find(context).await?.id;
     let changed = copies(context)
         .change(&id, move |global| {
@@ -192,7 +192,7 @@ pub(super) async fn change(
     reply(context, &id, changed).await
 }
 
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let present = find(context).await?.record.name;
     let name =
@@ -243,7 +243,7 @@ fn next_version(
     }
 }
 
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     change(context, |global| {
         if global.deletion_protection {
             return refused(PROTECTED);

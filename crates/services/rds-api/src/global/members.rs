@@ -4,7 +4,7 @@
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{Cluster, CrossRegionClusterSource, GlobalMembership};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::global::{GlobalCluster, GlobalClusterMember, leave, member_of};
 use quorate_rds::offerings::matches_version;
 
@@ -12,9 +12,9 @@ use super::describe::{copies, find, region_of, reply};
 use super::lifecycle::{change, require_settled};
 use crate::clusters::cluster::create::{check_free, insert, intent, settings};
 use crate::clusters::restore::cross_region_replica;
-use crate::cross_region::CrossRegionResource;
+use crate::cross_region_sources::CrossRegionResource;
 use crate::{
-    RdsError, Reply, RequestContext, Result, identifier, invalid, refused, restore_upgrade,
+    HandlerResult, RdsError, RequestContext, Result, identifier, invalid, refused, restore_upgrade,
 };
 
 /// The most clusters in a global cluster. As at AWS: a primary and ten secondaries.
@@ -85,7 +85,7 @@ fn mismatch<T>(global: &GlobalCluster, setting: &str, own: &str) -> Result<T> {
     ))
 }
 
-pub(crate) async fn create_member(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create_member(context: &RequestContext<'_>) -> HandlerResult {
     let here = &context.region.name;
     let name = identifier::new_id(&context.params, "DBClusterIdentifier")?;
     let StoredRecord {
@@ -210,7 +210,7 @@ fn strike(global: &mut GlobalCluster, region: &RegionName) -> Result<()> {
     Ok(())
 }
 
-pub(crate) async fn remove(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn remove(context: &RequestContext<'_>) -> HandlerResult {
     let name = context.params.required("DbClusterIdentifier")?;
     let StoredRecord {
         id, record: read, ..
@@ -232,7 +232,7 @@ pub(crate) async fn remove(context: &RequestContext<'_>) -> Reply {
                 let mut cluster = stored.record.clone();
                 leave(&mut cluster);
                 context
-                    .commit(transitions::change(&stored, &cluster))
+                    .commit(record_changes::change(&stored, &cluster))
                     .await
                     .map(drop)
             })

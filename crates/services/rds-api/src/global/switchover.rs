@@ -8,15 +8,15 @@ use quorate_rds::global::{GlobalCluster, GlobalPrimaryChange, member_of, write};
 
 use super::describe::{copies, find, region_of, reply};
 use super::lifecycle::change;
-use crate::cross_region::CrossRegionResource;
-use crate::{RdsError, Reply, RequestContext, Result, invalid, refused};
+use crate::cross_region_sources::CrossRegionResource;
+use crate::{HandlerResult, RdsError, RequestContext, Result, invalid, refused};
 
 const TARGET: &str = "TargetDbClusterIdentifier";
 /// How long a switchover's target may take to catch up, while the primary still takes writes.
 const CATCH_UP_MS_MAX: u64 = 300_000;
 
 /// Starts a global cluster's switchover or failover. Without `AllowDataLoss`, a failover is a switchover.
-pub(crate) async fn switch(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn switch(context: &RequestContext<'_>) -> HandlerResult {
     let allows_loss = context.request.action == "FailoverGlobalCluster"
         && context.params.flag("AllowDataLoss")?;
     if allows_loss && context.params.flag("Switchover")? {
@@ -52,7 +52,7 @@ fn check_target(global: &GlobalCluster, target: Option<&Cluster>) -> Result<()> 
     Err(RdsError::InvalidClusterState(why.to_owned()))
 }
 
-async fn switch_over(context: &RequestContext<'_>) -> Reply {
+async fn switch_over(context: &RequestContext<'_>) -> HandlerResult {
     let stored = find(context).await?;
     target(context, &stored.record)?;
     let cluster =
@@ -84,7 +84,7 @@ async fn switch_over(context: &RequestContext<'_>) -> Reply {
     .await
 }
 
-async fn fail_over(context: &RequestContext<'_>) -> Reply {
+async fn fail_over(context: &RequestContext<'_>) -> HandlerResult {
     // Sync the global cluster's record first: another region may know of a failover or a member that this region has missed.
     copies(context)
         .sync_with_regions(&find(context).await?.id)

@@ -4,7 +4,7 @@ use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{Endpoint, Txn, retry};
 use quorate_rds::clusters::model::MemberIdentifierIndex;
 use quorate_rds::clusters::multi_az_endpoints::endpoints;
-use quorate_rds::clusters::transitions::{member_endpoint_id, protocol_of};
+use quorate_rds::clusters::record_changes::{member_endpoint_id, protocol_of};
 use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::{
     Instance, InstanceSettings, ParameterGroup, PasswordVerifier, StorageLimitState, Tag,
@@ -16,18 +16,18 @@ use quorate_wire::query::QueryParams;
 use crate::clusters::multi_az;
 use crate::clusters::parameter_group::{for_version, named};
 use crate::engines::AvailableEngines;
-use crate::instance::inventory::DatabaseInventory;
+use crate::instance::preloaded_records::RegionDatabaseRecords;
 use crate::instance::storage::{StorageSettings, StorageType, check_threshold};
 use crate::instance::{iam_auth, time_windows, validation, xml};
 use crate::master_secret::NewMasterSecret;
 use crate::parameter_group::{self};
 use crate::{
-    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, option_group,
-    refused, stored_options, subnet_group,
+    HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier, option_group,
+    refused, stored_option_checks, subnet_group,
 };
 
 /// `CreateDBInstance`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let id = context.record_id(identifier::new_id(params, "DBInstanceIdentifier")?);
     let tags = context.tags()?;
@@ -41,8 +41,8 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 }
 
 /// Reads all instances and clusters, and refuses an identifier that is already in use.
-async fn fleet_without(context: &RequestContext<'_>, id: &str) -> Result<DatabaseInventory> {
-    let fleet = DatabaseInventory::read(context).await?;
+async fn fleet_without(context: &RequestContext<'_>, id: &str) -> Result<RegionDatabaseRecords> {
+    let fleet = RegionDatabaseRecords::read(context).await?;
     if fleet.is_taken(id) {
         return Err(RdsError::InstanceAlreadyExists);
     }
@@ -76,7 +76,7 @@ pub(crate) async fn insert(
     id: &str,
     instance: &Instance,
     txn: Txn,
-) -> Reply {
+) -> HandlerResult {
     if instance.settings.storage_encrypted
         && let Some(why) = quorate_folders::refusal(context.catalog().view())?
     {
@@ -194,7 +194,7 @@ async fn settings(
         .instance_members()
         .create(&context.request, &mut settings)?;
     time_windows::change(context, &mut settings)?;
-    stored_options::change(context, name, &mut settings.recorded)?;
+    stored_option_checks::change(context, name, &mut settings.recorded)?;
     Ok((settings, master.secret))
 }
 

@@ -6,20 +6,20 @@ use quorate_rds::model::{
     RetainedBackupSource,
 };
 
-use crate::instance::inventory::DatabaseInventory;
 use crate::instance::lifecycle::write;
-use crate::{RdsError, Reply, RequestContext, Result, refused, snapshot};
+use crate::instance::preloaded_records::RegionDatabaseRecords;
+use crate::{HandlerResult, RdsError, RequestContext, Result, refused, snapshot};
 
 /// `DeleteDBInstance`. An instance with a final snapshot is deleted once that is taken, and one with a new read replica
 /// once that has its data.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     const SNAPSHOT: &str = "FinalDBSnapshotIdentifier";
     let params = &context.params;
     let name = params.required("DBInstanceIdentifier")?;
     let skips = params.flag("SkipFinalSnapshot")?;
     let requested = params.text(SNAPSHOT);
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
         check(&stored, skips, requested)?;
         fleet.require_no_cluster_follows(&stored)?;

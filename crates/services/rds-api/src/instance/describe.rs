@@ -10,9 +10,9 @@ use crate::clusters::cluster;
 use crate::clusters::member::{as_instance, with_membership};
 use crate::clusters::multi_az;
 use crate::filter::DescribeFilters;
-use crate::instance::inventory::{DatabaseInventory, id_of};
+use crate::instance::preloaded_records::{RegionDatabaseRecords, id_of};
 use crate::instance::xml;
-use crate::{RdsError, Reply, RequestContext};
+use crate::{HandlerResult, RdsError, RequestContext};
 
 const FILTERS: [&str; 5] = [
     "db-cluster-id",
@@ -23,10 +23,10 @@ const FILTERS: [&str; 5] = [
 ];
 
 /// `DescribeDBInstances`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?;
     let filters = DescribeFilters::read(&context.params, &FILTERS)?;
-    let fleet = DatabaseInventory::read(context).await?;
+    let fleet = RegionDatabaseRecords::read(context).await?;
     let backups = InstanceBackupRecords::from_view(context)?;
     let mut listed = all(&fleet);
     if let Some(name) = context.params.text("DBInstanceIdentifier") {
@@ -80,7 +80,7 @@ impl InstanceView<'_> {
     }
 }
 
-fn all(fleet: &DatabaseInventory) -> Vec<InstanceView<'_>> {
+fn all(fleet: &RegionDatabaseRecords) -> Vec<InstanceView<'_>> {
     let of_their_own = fleet
         .instances
         .iter()

@@ -6,16 +6,18 @@ use quorate_rds::model::{DesiredInstanceState, Instance, InstanceStatus, QueuedI
 use quorate_wire::request_parameters::ParameterBackedRecord;
 
 use crate::automated_backups::InstanceBackupRecords;
-use crate::instance::inventory::DatabaseInventory;
+use crate::instance::preloaded_records::RegionDatabaseRecords;
 use crate::instance::{time_windows, xml};
 use crate::request_params::INSTANCES;
-use crate::{RdsError, Reply, RequestContext, Result, refused, snapshot, stored_options};
+use crate::{
+    HandlerResult, RdsError, RequestContext, Result, refused, snapshot, stored_option_checks,
+};
 
 /// The default backup retention of a promoted replica.
 const RETENTION_DAYS_PROMOTED: u32 = 1;
 
 /// `RebootDBInstance`.
-pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn reboot(context: &RequestContext<'_>) -> HandlerResult {
     let failover = context.params.flag("ForceFailover")?;
     change(context, |_, stored| {
         let mut instance = stored.record.clone();
@@ -42,12 +44,12 @@ pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `StopDBInstance`.
-pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn stop(context: &RequestContext<'_>) -> HandlerResult {
     const SNAPSHOT: &str = "DBSnapshotIdentifier";
     let name = context.params.required("DBInstanceIdentifier")?;
     let requested = context.params.text(SNAPSHOT);
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
         let mut instance = stoppable(&fleet, &stored)?;
         instance.status = InstanceStatus::Stopping;
@@ -73,7 +75,7 @@ pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
 }
 
 /// Checks that the DB instance may be stopped, and returns a copy of its record.
-fn stoppable(fleet: &DatabaseInventory, stored: &StoredRecord<Instance>) -> Result<Instance> {
+fn stoppable(fleet: &RegionDatabaseRecords, stored: &StoredRecord<Instance>) -> Result<Instance> {
     require_available(stored)?;
     if stored.record.source.is_some() {
         return Err(RdsError::InvalidInstanceState(String::from(
@@ -89,7 +91,7 @@ fn stoppable(fleet: &DatabaseInventory, stored: &StoredRecord<Instance>) -> Resu
 }
 
 /// `StartDBInstance`.
-pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn start(context: &RequestContext<'_>) -> HandlerResult {
     change(context, |_, stored| {
         let mut instance = stored.record.clone();
         if instance.status != InstanceStatus::Stopped {
@@ -108,7 +110,7 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `PromoteReadReplica`.
-pub(crate) async fn promote(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn promote(context: &RequestContext<'_>) -> HandlerResult {
     change(context, |_, stored| {
         let mut instance = stored.record.clone();
         if instance.source.is_none() {
@@ -128,7 +130,7 @@ pub(crate) async fn promote(context: &RequestContext<'_>) -> Reply {
         time_windows::change(context, settings)?;
         settings.backup_retention_days = RETENTION_DAYS_PROMOTED;
         INSTANCES.set(&context.request, settings)?;
-        stored_options::change(context, &settings.engine, &mut settings.recorded)?;
+        stored_option_checks::change(context, &settings.engine, &mut settings.recorded)?;
         instance.order = Some(QueuedInstanceOperation::Promote);
         instance.status = InstanceStatus::Modifying;
         Ok(instance)
@@ -161,11 +163,11 @@ pub(crate) fn require_available(stored: &StoredRecord<Instance>) -> Result<()> {
 /// Reads the instance that the request names, applies `decide`, commits the result and describes it.
 pub(crate) async fn change(
     context: &RequestContext<'_>,
-    decide: impl Fn(&DatabaseInventory, &StoredRecord<Instance>) -> Result<Instance> + Sync,
-) -> Reply {
+    decide: impl Fn(&RegionDatabaseRecords, &StoredRecord<Instance>) -> Result<Instance> + Sync,
+) -> HandlerResult {
     let name = context.params.required("DBInstanceIdentifier")?;
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
         let instance = decide(&fleet, &stored)?;
         write(context, fleet, &stored, &instance, Txn::new()).await
@@ -176,11 +178,11 @@ pub(crate) async fn change(
 /// Commits an instance's changed record together with `txn`, and describes it.
 pub(super) async fn write(
     context: &RequestContext<'_>,
-    fleet: DatabaseInventory,
+    fleet: RegionDatabaseRecords,
     stored: &StoredRecord<Instance>,
     instance: &Instance,
     txn: Txn,
-) -> Reply {
+) -> HandlerResult {
     let latest = InstanceBackupRecords::from_view(context)?
         .latest(&instance.resource_id, &instance.settings);
     let txn = txn.replace(stored, instance);

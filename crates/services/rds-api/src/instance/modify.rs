@@ -2,27 +2,27 @@
 
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::MemberIdentifierIndex;
-use quorate_rds::clusters::transitions::member_endpoint_id;
+use quorate_rds::clusters::record_changes::member_endpoint_id;
 use quorate_rds::model::Instance;
 use quorate_rds::offerings::{EngineProgram, is_downgrade, major_of, version_asked};
 
 use crate::engines::AvailableEngines;
 use crate::instance::create::{hold_parameter_group, parameter_group_for};
-use crate::instance::inventory::DatabaseInventory;
 use crate::instance::lifecycle::{takes_changes, write};
 use crate::instance::modify_plan::ModifyInstanceRequest;
+use crate::instance::preloaded_records::RegionDatabaseRecords;
 use crate::instance::{iam_auth, time_windows, upgrade, validation};
-use crate::master_secret::MasterPasswordChange;
+use crate::master_secret::ManagedPasswordChange;
 use crate::{
-    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, option_group,
-    refused, stored_options, subnet_group,
+    HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier, option_group,
+    refused, stored_option_checks, subnet_group,
 };
 
 /// `ModifyDBInstance`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = params.required("DBInstanceIdentifier")?;
-    let fleet = DatabaseInventory::read(context).await?;
+    let fleet = RegionDatabaseRecords::read(context).await?;
     let instance = &fleet.find(context, name)?.record;
     let program = EngineProgram::of_version(&instance.settings.engine_version);
     let password = params.text("MasterUserPassword");
@@ -38,7 +38,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
         )?);
     }
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
         let calls_off = wanted.multi_az == Some(false) && stored.record.awaits_standby();
         if !takes_changes(stored.record.status) && !calls_off {
@@ -48,7 +48,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
         let settings = &stored.record.settings;
         let master = (context.secret_kind(), settings.master_username.as_str());
         let secret = settings.master_secret.as_ref();
-        let master = MasterPasswordChange::requested(context, secret, master, program).await?;
+        let master = ManagedPasswordChange::requested(context, secret, master, program).await?;
         let mut wanted = ModifyInstanceRequest {
             verifier: verifier.clone().or_else(|| master.verifier.clone()),
             master_secret: master.secret.clone(),
@@ -62,7 +62,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
         let members = context.instance_members();
         members.modify(&context.request, settings, pending)?;
         time_windows::change(context, settings)?;
-        stored_options::change(context, &settings.engine, &mut settings.recorded)?;
+        stored_option_checks::change(context, &settings.engine, &mut settings.recorded)?;
         wanted.plan(&stored, &mut instance)?;
         write(context, fleet, &stored, &instance, txn).await
     })
@@ -97,7 +97,7 @@ fn requested(context: &RequestContext<'_>) -> Result<ModifyInstanceRequest> {
 /// if those change concurrently.
 async fn resolve_references(
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     stored: &StoredRecord<Instance>,
     requested: &mut ModifyInstanceRequest,
 ) -> Result<Txn> {
@@ -157,7 +157,7 @@ async fn resolve_references(
 /// applies after the upgrade.
 async fn take_version(
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     stored: &StoredRecord<Instance>,
     requested: &mut ModifyInstanceRequest,
 ) -> Result<Option<String>> {

@@ -10,15 +10,16 @@ use quorate_rds::model::{
 };
 use quorate_rds::offerings::{EngineProgram, version_key};
 
-use crate::cross_region::{self, CrossRegionResource};
+use crate::cross_region_sources::{self, CrossRegionResource};
 use crate::engines::AvailableEngines;
 use crate::instance::create::{insert, intent, parameter_group_for};
-use crate::instance::inventory::{DatabaseInventory, conflict, id_of_kind};
 use crate::instance::lifecycle::require_available;
+use crate::instance::preloaded_records::{RegionDatabaseRecords, conflict, id_of_kind};
 use crate::instance::storage::{StorageSettings, StorageType, check_threshold};
 use crate::instance::{iam_auth, validation};
 use crate::{
-    RdsError, Reply, RequestContext, Result, identifier, option_group, stored_options, subnet_group,
+    HandlerResult, RdsError, RequestContext, Result, identifier, option_group,
+    stored_option_checks, subnet_group,
 };
 
 const SOURCE: &str = "SourceDBInstanceIdentifier";
@@ -28,7 +29,7 @@ const REPLICAS_MAX: usize = 15;
 const DEPTH_MAX: usize = 3;
 
 /// `CreateDBInstanceReadReplica`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let id = identifier::new_id(params, "DBInstanceIdentifier")?;
     if let Some(far) = params
@@ -38,13 +39,13 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
         return create_of_far(context, &id, far).await;
     }
     let tags = context.tags()?;
-    let first = DatabaseInventory::read(context).await?;
+    let first = RegionDatabaseRecords::read(context).await?;
     let source = source(context, &first)?;
     check_source(&first, source)?;
     let settings = settings(context, &source.record).await?;
     let instance = intent(context, &id, settings, tags, Some(source.id.clone())).await?;
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let source = self::source(context, &fleet)?;
         check_source(&fleet, source)?;
         if instance.source.as_ref() != Some(&source.id) {
@@ -59,7 +60,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 /// Finds the source that a `CreateDBInstanceReadReplica` request names: a DB instance, or a Multi-AZ DB cluster.
 fn source<'f>(
     context: &RequestContext<'_>,
-    fleet: &'f DatabaseInventory,
+    fleet: &'f RegionDatabaseRecords,
 ) -> Result<&'f StoredRecord<Instance>> {
     let Some(cluster) = context.params.text("SourceDBClusterIdentifier") else {
         return fleet.find(context, context.params.required(SOURCE)?);
@@ -70,14 +71,19 @@ fn source<'f>(
 }
 
 /// Creates a replica of an instance in another region. That region learns of it when this region first polls it.
-async fn create_of_far(context: &RequestContext<'_>, id: &str, far: CrossRegionResource) -> Reply {
+async fn create_of_far(
+    context: &RequestContext<'_>,
+    id: &str,
+    far: CrossRegionResource,
+) -> HandlerResult {
     let (following, replicas) = far
         .follow(context, CrossRegionReplicationPurpose::Replica)
         .await?;
     check_count(&following.name, replicas)?;
     let mut source = following.source.clone();
     source.settings = for_this_region(&source.settings);
-    source.settings.recorded.key = cross_region::key(context, source.settings.storage_encrypted)?;
+    source.settings.recorded.key =
+        cross_region_sources::key(context, source.settings.storage_encrypted)?;
     let arn = arn_in(
         &following.region,
         context.account,
@@ -102,7 +108,7 @@ async fn create_of_far(context: &RequestContext<'_>, id: &str, far: CrossRegionR
     .await
 }
 
-fn check_source(fleet: &DatabaseInventory, source: &StoredRecord<Instance>) -> Result<()> {
+fn check_source(fleet: &RegionDatabaseRecords, source: &StoredRecord<Instance>) -> Result<()> {
     let refused = |why: String| Err(RdsError::InvalidInstanceState(why));
     require_available(source)?;
     let settings = &source.record.settings;
@@ -195,7 +201,7 @@ pub(crate) async fn derived_settings(
     context
         .instance_members()
         .derive(&context.request, &mut settings)?;
-    stored_options::change(context, &source.engine, &mut settings.recorded)?;
+    stored_option_checks::change(context, &source.engine, &mut settings.recorded)?;
     validation::license(params, &source.engine_version)?;
     iam_auth::check(context, &source.engine_version).await?;
     let engine = &source.engine;

@@ -10,14 +10,14 @@ use quorate_rds::offerings::{
 };
 
 use crate::engines::AvailableEngines;
-use crate::instance::inventory::DatabaseInventory;
+use crate::instance::preloaded_records::RegionDatabaseRecords;
 use crate::{RdsError, RequestContext, Result, refused};
 
 const NEEDS_FLAG: &str =
     "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version.";
 
 /// The target version of an instance's or cluster's upgrade.
-pub(crate) struct UpgradeTarget {
+pub(crate) struct ResolvedUpgradeVersion {
     /// The engine version to upgrade to, which at least one host has installed.
     pub(crate) version: String,
     /// The version that the API reports instead of the installed target version, if they differ.
@@ -31,9 +31,9 @@ pub(crate) fn target(
     (current, current_reported): (&str, &str),
     requested: &str,
     allow_major: bool,
-) -> Result<UpgradeTarget> {
+) -> Result<ResolvedUpgradeVersion> {
     if requested == current || requested == major_of(current) {
-        return Ok(UpgradeTarget {
+        return Ok(ResolvedUpgradeVersion {
             version: current.to_owned(),
             reported: None,
         });
@@ -67,7 +67,7 @@ pub(crate) fn target(
             "Cannot find upgrade target from {current_reported} with requested version {requested}."
         ))
     })?;
-    Ok(UpgradeTarget {
+    Ok(ResolvedUpgradeVersion {
         version: version.to_owned(),
         reported: engine
             .and_then(|engine| engines.reported_version(engine, version, Some(requested))),
@@ -110,7 +110,7 @@ pub(crate) fn keeps_stand_in(
 /// Checks that a DB instance can be upgraded to the major version `to`. Returns the name of its parameter group after the upgrade.
 pub(super) async fn check_major(
     context: &RequestContext<'_>,
-    (fleet, engines): (&DatabaseInventory, &AvailableEngines),
+    (fleet, engines): (&RegionDatabaseRecords, &AvailableEngines),
     stored: &StoredRecord<Instance>,
     to: &str,
     multi_az: bool,
@@ -142,7 +142,7 @@ pub(super) async fn check_major(
 /// Checks that a DB instance's source and replicas allow its major upgrade to `to`: a replication chain is upgraded in a fixed
 /// order.
 fn check_replication_chain(
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     stored: &StoredRecord<Instance>,
     to: &str,
 ) -> Result<()> {

@@ -1,6 +1,6 @@
 //! The `DBInstance` element, complete as SDKs, the command line and Terraform read it.
 
-use quorate_rds::clusters::transitions::member_endpoint_id;
+use quorate_rds::clusters::record_changes::member_endpoint_id;
 use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::model::{
     Instance, InstanceSettings, InstanceStatus, SourceRegionContact, cluster_named, reported_name,
@@ -11,13 +11,13 @@ use quorate_wire::xml::XmlElement;
 
 use crate::certificate::VALID_TILL;
 use crate::clusters::multi_az;
-use crate::instance::inventory::DatabaseInventory;
+use crate::instance::preloaded_records::RegionDatabaseRecords;
 use crate::instance::storage::throughput_mibps;
 use crate::master_secret::with_secret;
 use crate::parameter_group::{instance_status, member_status};
 use crate::request_params::INSTANCES;
 use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
-use crate::{RequestContext, option_group, stored_options, subnet_group};
+use crate::{RequestContext, option_group, stored_option_checks, subnet_group};
 
 /// The zone id that clients expect of an endpoint's DNS name; there is no DNS here.
 pub(crate) const HOSTED_ZONE_ID: &str = "ZQUORATE";
@@ -25,7 +25,7 @@ pub(crate) const HOSTED_ZONE_ID: &str = "ZQUORATE";
 /// One instance as the API shows it.
 pub(crate) fn db_instance(
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     id: &str,
     instance: &Instance,
 ) -> XmlElement {
@@ -70,7 +70,7 @@ fn with_settings(element: XmlElement, settings: &InstanceSettings) -> XmlElement
             IamRoleOwnerKind::Instance,
             &settings.recorded,
         ))
-        .with_all(stored_options::lists(
+        .with_all(stored_option_checks::lists(
             &settings.recorded,
             &settings.security_groups,
         ))
@@ -84,7 +84,7 @@ fn with_settings(element: XmlElement, settings: &InstanceSettings) -> XmlElement
 fn with_place(
     element: XmlElement,
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     id: &str,
     instance: &Instance,
 ) -> XmlElement {
@@ -118,7 +118,7 @@ fn with_place(
 
 fn with_replication(
     element: XmlElement,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     id: &str,
     instance: &Instance,
 ) -> XmlElement {
@@ -156,7 +156,7 @@ fn with_replication(
 
 /// Whether a replica's replication is healthy, and AWS's status string for it.
 fn replication_status(
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     instance: &Instance,
 ) -> Option<(bool, &'static str)> {
     instance.source.as_ref()?;
@@ -189,7 +189,7 @@ fn replication_status(
 /// A DB instance's `ParameterApplyStatus`. For a cluster's instance, that also covers the cluster's parameter group.
 fn apply_status(
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     id: &str,
     instance: &Instance,
 ) -> &'static str {

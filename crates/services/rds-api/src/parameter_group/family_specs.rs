@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_base::{NodeId, ZoneName};
 use quorate_control::StoredRecord;
 use quorate_rds::model::{
-    HostEngineList, InstalledEngineVersion, ParameterApplyContext, ParameterSpec,
+    HostEngineList, InstalledEngineVersion, ParameterApplyTiming, ParameterSpec,
 };
 use quorate_rds::offerings::{
-    EngineProgram, LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, ParameterRule, added_parameters,
-    major_of, program_version, rule_of,
+    EngineParameterTreatment, EngineProgram, LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES,
+    added_parameters, major_of, program_version, rule_of,
 };
 
 use crate::engines::AvailableEngines;
@@ -99,28 +99,28 @@ impl FamilyParameterSpecs {
 
     /// Whether an engine parameter is passed on, ignored or refused. A free-text parameter is refused unless a rule explicitly
     /// allows it.
-    pub(super) fn rule(&self, spec: &ParameterSpec) -> ParameterRule {
+    pub(super) fn rule(&self, spec: &ParameterSpec) -> EngineParameterTreatment {
         match rule_of(self.program(), &spec.name.to_ascii_lowercase()) {
             Some(
-                rule @ (ParameterRule::Owned(_)
-                | ParameterRule::Recorded(_)
-                | ParameterRule::Pinned(..)),
+                rule @ (EngineParameterTreatment::Owned(_)
+                | EngineParameterTreatment::Recorded(_)
+                | EngineParameterTreatment::Pinned(..)),
             ) => rule,
-            _ if spec.context == ParameterApplyContext::Internal => {
-                ParameterRule::Owned("it is a fact about the engine, or is for its developers")
-            }
-            None if spec.data_type == "string" => {
-                ParameterRule::Owned("it may name a file, a program or a library of the host")
-            }
-            rule => rule.unwrap_or(ParameterRule::Open),
+            _ if spec.context == ParameterApplyTiming::Internal => EngineParameterTreatment::Owned(
+                "it is a fact about the engine, or is for its developers",
+            ),
+            None if spec.data_type == "string" => EngineParameterTreatment::Owned(
+                "it may name a file, a program or a library of the host",
+            ),
+            rule => rule.unwrap_or(EngineParameterTreatment::Open),
         }
     }
 }
 
 /// Merges two specifications of a parameter: a family that two engine programs serve accepts the values of either.
 fn widen(spec: &mut ParameterSpec, other: ParameterSpec) {
-    if other.context == ParameterApplyContext::Reload {
-        spec.context = ParameterApplyContext::Reload;
+    if other.context == ParameterApplyTiming::Reload {
+        spec.context = ParameterApplyTiming::Reload;
     }
     if spec.data_type == other.data_type {
         let known: BTreeSet<String> = spec
@@ -149,8 +149,8 @@ fn widen(spec: &mut ParameterSpec, other: ParameterSpec) {
 /// Restricts or widens a parameter's allowed values to those of RDS, where they differ from the engine's.
 fn adjust(program: EngineProgram, name: &str, spec: &mut ParameterSpec) {
     let (words, is_list) = match rule_of(program, name) {
-        Some(ParameterRule::Words(words, is_list)) => (words.to_vec(), is_list),
-        Some(ParameterRule::Also(values)) => {
+        Some(EngineParameterTreatment::Words(words, is_list)) => (words.to_vec(), is_list),
+        Some(EngineParameterTreatment::Also(values)) => {
             for value in values.iter().map(|value| (*value).to_owned()) {
                 let range = spec.range.as_ref().map(|_| (value.clone(), value.clone()));
                 let allowed = Vec::from_iter(range.is_none().then_some(value));

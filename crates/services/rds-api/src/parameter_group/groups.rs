@@ -14,7 +14,7 @@ use quorate_wire::xml::XmlElement;
 use crate::engines::AvailableEngines;
 use crate::filter::DescribeFilters;
 use crate::parameter_group::kind::ParameterGroupKind;
-use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid, refused};
+use crate::{HandlerResult, RdsError, RequestContext, Result, identifier, invalid, refused};
 
 const DEFAULT_PREFIX: &str = "default.";
 
@@ -72,7 +72,7 @@ impl<G: ParameterGroupKind> ResolvedParameterGroup<G> {
 }
 
 /// `CreateDBParameterGroup` and `CreateDBClusterParameterGroup`.
-pub(crate) async fn create<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create<G: ParameterGroupKind>(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = identifier::group_name(params, G::NAME)?;
     let family = params.required("DBParameterGroupFamily")?;
@@ -91,7 +91,7 @@ async fn insert<G: ParameterGroupKind>(
     context: &RequestContext<'_>,
     name: String,
     group: ParameterGroup,
-) -> Reply {
+) -> HandlerResult {
     let view = element::<G>(context, &name, &group.family, &group.description);
     let taken = RdsError::ParameterGroupAlreadyExists;
     context.insert(&name, &G::new(group), taken).await?;
@@ -99,7 +99,7 @@ async fn insert<G: ParameterGroupKind>(
 }
 
 /// `CopyDBParameterGroup` and `CopyDBClusterParameterGroup`.
-pub(crate) async fn copy<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn copy<G: ParameterGroupKind>(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let kind = G::ELEMENT;
     let source = params.required(&format!("Source{kind}Identifier"))?;
@@ -123,7 +123,9 @@ pub(crate) async fn copy<G: ParameterGroupKind>(context: &RequestContext<'_>) ->
 }
 
 /// `DescribeDBParameterGroups` and `DescribeDBClusterParameterGroups`.
-pub(crate) async fn describe_groups<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe_groups<G: ParameterGroupKind>(
+    context: &RequestContext<'_>,
+) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let groups = match context.params.text(G::NAME) {
@@ -145,7 +147,7 @@ pub(crate) async fn describe_groups<G: ParameterGroupKind>(context: &RequestCont
 }
 
 /// `DeleteDBParameterGroup` and `DeleteDBClusterParameterGroup`.
-pub(crate) async fn delete<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete<G: ParameterGroupKind>(context: &RequestContext<'_>) -> HandlerResult {
     let name = context.params.required(G::NAME)?;
     retry(|| async {
         let group = find::<G>(context, name).await?;

@@ -4,7 +4,7 @@ use quorate_control::Record;
 use quorate_rds::model::ParameterGroup;
 
 use crate::engines::AvailableEngines;
-use crate::instance::DatabaseInventory;
+use crate::instance::RegionDatabaseRecords;
 use crate::{RdsError, RequestContext, Result};
 
 /// DB parameter groups, or DB cluster parameter groups.
@@ -70,7 +70,7 @@ impl ParameterGroupKind for ParameterGroup {
     }
 
     async fn in_use(context: &RequestContext<'_>, name: &str) -> Result<Option<String>> {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let is_used = fleet.parameter_groups().any(|group| group == name);
         Ok(is_used.then(|| {
             format!(

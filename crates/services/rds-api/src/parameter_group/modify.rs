@@ -6,14 +6,14 @@ use quorate_base::UnixMillis;
 use quorate_control::{Txn, retry};
 use quorate_rds::desired_parameters::without_effect_event;
 use quorate_rds::events::parameter_group_event;
-use quorate_rds::model::{ApplyMethod, ParameterApplyContext, ParameterSetting, ParameterSpec};
-use quorate_wire::query::{QueryError, QueryParams};
+use quorate_rds::model::{ApplyMethod, ParameterApplyTiming, ParameterSetting, ParameterSpec};
+use quorate_wire::query::{QueryParams, QueryParseError};
 use quorate_wire::xml::XmlElement;
 
 use crate::parameter_group::family_specs::FamilyParameterSpecs;
 use crate::parameter_group::groups::find;
 use crate::parameter_group::kind::ParameterGroupKind;
-use crate::{RdsError, Reply, RequestContext, Result, invalid, refused};
+use crate::{HandlerResult, RdsError, RequestContext, Result, invalid, refused};
 
 /// The most parameters that one call may change in a parameter group.
 const PARAMETERS_MAX: usize = 20;
@@ -29,12 +29,12 @@ enum ParameterGroupEdit<'a> {
 }
 
 /// `ModifyDBParameterGroup` and `ModifyDBClusterParameterGroup`.
-pub(crate) async fn modify<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify<G: ParameterGroupKind>(context: &RequestContext<'_>) -> HandlerResult {
     change::<G>(context, &ParameterGroupEdit::of_modify(context)?).await
 }
 
 /// `ResetDBParameterGroup` and `ResetDBClusterParameterGroup`.
-pub(crate) async fn reset<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn reset<G: ParameterGroupKind>(context: &RequestContext<'_>) -> HandlerResult {
     change::<G>(context, &ParameterGroupEdit::of_reset(context)?).await
 }
 
@@ -43,7 +43,7 @@ impl<'a> ParameterGroupEdit<'a> {
     fn of_modify(context: &RequestContext<'a>) -> Result<ParameterGroupEdit<'a>> {
         let given = parameters(context)?;
         if given.is_empty() {
-            return Err(QueryError::Missing(String::from("Parameters")).into());
+            return Err(QueryParseError::Missing(String::from("Parameters")).into());
         }
         Ok(ParameterGroupEdit::Set(given))
     }
@@ -134,7 +134,7 @@ fn apply_method(
 ) -> Result<ApplyMethod> {
     match params.text("ApplyMethod") {
         Some("immediate")
-            if spec.is_some_and(|spec| spec.context != ParameterApplyContext::Reload) =>
+            if spec.is_some_and(|spec| spec.context != ParameterApplyTiming::Reload) =>
         {
             refused("cannot use immediate apply method for static parameter")
         }
@@ -150,7 +150,7 @@ fn apply_method(
 async fn change<G: ParameterGroupKind>(
     context: &RequestContext<'_>,
     edit: &ParameterGroupEdit<'_>,
-) -> Reply {
+) -> HandlerResult {
     let name = context.params.required(G::NAME)?;
     let name = retry(|| async {
         let found = find::<G>(context, name).await?;

@@ -2,7 +2,7 @@
 
 use quorate_base::ZoneName;
 use quorate_rds::model::{IgnoredParameterValue, ParameterSpec};
-use quorate_rds::offerings::{PRELOAD_LIBRARIES, ParameterRule, is_aws_name, major_of};
+use quorate_rds::offerings::{EngineParameterTreatment, PRELOAD_LIBRARIES, is_aws_name, major_of};
 
 use crate::parameter_group::family_specs::{FamilyParameterSpecs, PRELOAD_PARAMETERS};
 use crate::parameter_group::value_validation;
@@ -34,7 +34,7 @@ impl FamilyParameterSpecs {
             };
         };
         match self.rule(spec) {
-            ParameterRule::Owned(why) => {
+            EngineParameterTreatment::Owned(why) => {
                 invalid(format!("The parameter {name} cannot be modified: {why}."))
             }
             _ => Ok(Some(spec)),
@@ -58,11 +58,15 @@ impl FamilyParameterSpecs {
             return Ok(ignored("the installed engine does not have it"));
         };
         let fate = match self.rule(spec) {
-            ParameterRule::Pinned(pinned, _) if value_validation::is_same(pinned, value) => None,
-            ParameterRule::Pinned(pinned, why) => {
+            EngineParameterTreatment::Pinned(pinned, _)
+                if value_validation::is_same(pinned, value) =>
+            {
+                None
+            }
+            EngineParameterTreatment::Pinned(pinned, why) => {
                 ignored(&format!("it stays {pinned}, because {why}"))
             }
-            ParameterRule::Recorded(why) => ignored(why),
+            EngineParameterTreatment::Recorded(why) => ignored(why),
             // `{TrueIfReplica}` is AWS's default for `read_only`. It is ignored, because replicas are read-only anyway.
             _ if name == "read_only" && value == "{TrueIfReplica}" => {
                 ignored("replicas are read-only without it")

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_rds::model::{ApplyMethod, ParameterApplyContext, ParameterSetting, ParameterSpec};
-use quorate_rds::offerings::{ParameterRule, find_aurora_default, find_default};
+use quorate_rds::model::{ApplyMethod, ParameterApplyTiming, ParameterSetting, ParameterSpec};
+use quorate_rds::offerings::{EngineParameterTreatment, find_aurora_default, find_default};
 use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
@@ -12,7 +12,7 @@ use crate::filter::DescribeFilters;
 use crate::parameter_group::family_specs::{self, FamilyParameterSpecs};
 use crate::parameter_group::groups::{check_family, find};
 use crate::parameter_group::kind::ParameterGroupKind;
-use crate::{Reply, RequestContext, invalid};
+use crate::{HandlerResult, RequestContext, invalid};
 
 /// The values that users set in a group, by parameter name.
 type UserParameterValues = BTreeMap<String, ParameterSetting>;
@@ -24,7 +24,7 @@ struct DescribedParameter<'a> {
     name: &'a str,
     /// The parameter's specification; none for a parameter that only AWS has.
     spec: Option<&'a ParameterSpec>,
-    rule: ParameterRule,
+    rule: EngineParameterTreatment,
     value: Option<String>,
     source: &'static str,
     apply_method: ApplyMethod,
@@ -33,7 +33,7 @@ struct DescribedParameter<'a> {
 /// `DescribeDBParameters` and `DescribeDBClusterParameters`.
 pub(crate) async fn describe_parameters<G: ParameterGroupKind>(
     context: &RequestContext<'_>,
-) -> Reply {
+) -> HandlerResult {
     let name = context.params.required(G::NAME)?;
     let group = find::<G>(context, name).await?;
     let record = group.stored.as_ref().map(|stored| stored.record.group());
@@ -60,7 +60,7 @@ pub(crate) async fn describe_parameters<G: ParameterGroupKind>(
 /// `DescribeEngineDefaultParameters` and `DescribeEngineDefaultClusterParameters`.
 pub(crate) async fn describe_defaults<G: ParameterGroupKind>(
     context: &RequestContext<'_>,
-) -> Reply {
+) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?;
     DescribeFilters::read(&context.params, &[])?;
     let family = context.params.required("DBParameterGroupFamily")?;
@@ -95,7 +95,7 @@ fn in_group<'a>(
             name,
             spec,
             rule: spec.map_or(
-                ParameterRule::Recorded("the installed engine does not have it"),
+                EngineParameterTreatment::Recorded("the installed engine does not have it"),
                 |spec| specs.rule(spec),
             ),
             value,
@@ -119,12 +119,16 @@ fn to_element(parameter: &DescribedParameter<'_>) -> XmlElement {
     let spec = parameter.spec;
     let own = spec.map_or("", |spec| &spec.description);
     let description = match parameter.rule {
-        ParameterRule::Open | ParameterRule::Words(..) | ParameterRule::Also(_) => own.to_owned(),
-        ParameterRule::Pinned(value, why) => format!("Always {value}: {why}. {own}"),
-        ParameterRule::Recorded(why) => format!("Recorded, without effect: {why}. {own}"),
-        ParameterRule::Owned(why) => format!("Not modifiable: {why}. {own}"),
+        EngineParameterTreatment::Open
+        | EngineParameterTreatment::Words(..)
+        | EngineParameterTreatment::Also(_) => own.to_owned(),
+        EngineParameterTreatment::Pinned(value, why) => format!("Always {value}: {why}. {own}"),
+        EngineParameterTreatment::Recorded(why) => {
+            format!("Recorded, without effect: {why}. {own}")
+        }
+        EngineParameterTreatment::Owned(why) => format!("Not modifiable: {why}. {own}"),
     };
-    let is_static = spec.is_some_and(|spec| spec.context != ParameterApplyContext::Reload);
+    let is_static = spec.is_some_and(|spec| spec.context != ParameterApplyTiming::Reload);
     let data_type = match spec.map(|spec| spec.data_type.as_str()) {
         Some("bool") => "boolean",
         Some("integer") => "integer",
@@ -142,7 +146,7 @@ fn to_element(parameter: &DescribedParameter<'_>) -> XmlElement {
         .field_if("AllowedValues", spec.and_then(family_specs::allowed_values))
         .field(
             "IsModifiable",
-            !matches!(parameter.rule, ParameterRule::Owned(_)),
+            !matches!(parameter.rule, EngineParameterTreatment::Owned(_)),
         )
         .field("ApplyMethod", method)
 }

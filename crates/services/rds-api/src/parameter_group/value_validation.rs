@@ -94,12 +94,12 @@ pub(super) fn check_line(name: &str, value: &str) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_rds::model::ParameterApplyContext;
+    use quorate_rds::model::ParameterApplyTiming;
 
     fn spec(name: &str, data_type: &str, range: Option<(&str, &str)>) -> ParameterSpec {
         ParameterSpec {
             name: name.into(),
-            context: ParameterApplyContext::Reload,
+            context: ParameterApplyTiming::Reload,
             data_type: data_type.into(),
             range: range.map(|(min, max)| (min.into(), max.into())),
             allowed: Vec::new(),

@@ -2,7 +2,7 @@
 
 use quorate_rds::blue_green::{BlueGreenDatabase, LoadedBlueGreenDeployment};
 use quorate_rds::clusters::model::Cluster;
-use quorate_wire::call_permissions::{ExplicitAllowRequirement, OwnerDataToFetch};
+use quorate_wire::call_permissions::{CallerAllowRequirement, OwnerDataToFetch};
 
 use super::required::{PermissionCollector, on};
 use super::resource_attributes::{IamResourceAttributes, kind_and_id, with_tags};
@@ -52,7 +52,7 @@ impl PermissionCollector<'_> {
                 .await?;
             }
         }
-        self.demand_from(first, ExplicitAllowRequirement::NoDeny);
+        self.demand_from(first, CallerAllowRequirement::NoDeny);
         Ok(())
     }
 
@@ -100,7 +100,7 @@ impl PermissionCollector<'_> {
                 let need = facts.add_to(with_tags(need, kind, &blue.tags));
                 self.steps.push(
                     need.via("rds")
-                        .demanding(ExplicitAllowRequirement::AllowIfStrict),
+                        .demanding(CallerAllowRequirement::AllowIfStrict),
                 );
             }
         }

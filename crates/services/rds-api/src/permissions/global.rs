@@ -2,7 +2,7 @@
 
 use quorate_rds::global::GlobalCluster;
 use quorate_wire::call_permissions::{
-    ExplicitAllowRequirement, OwnerDataToFetch, RequiredContextLevel, RequiredPermission,
+    CallerAllowRequirement, OwnerDataToFetch, RequiredContextLevel, RequiredPermission,
 };
 use quorate_wire::model::OperationEnum;
 
@@ -67,7 +67,7 @@ impl PermissionCollector<'_> {
             }
             _ => {}
         }
-        self.demand_from(first, ExplicitAllowRequirement::NoDeny);
+        self.demand_from(first, CallerAllowRequirement::NoDeny);
         Ok(())
     }
 

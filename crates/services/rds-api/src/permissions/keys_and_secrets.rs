@@ -2,7 +2,7 @@
 
 use quorate_kms::CallingService;
 use quorate_wire::call_permissions::{
-    ExplicitAllowRequirement, OwnerDataToFetch, RequiredPermission, condition_keys, with_tagging,
+    CallerAllowRequirement, OwnerDataToFetch, RequiredPermission, condition_keys, with_tagging,
 };
 use quorate_wire::framework::TagMap;
 use quorate_wire::model::OperationEnum;
@@ -34,7 +34,7 @@ impl PermissionCollector<'_> {
                 let secret = quorate_secrets::arn(&context.region.name, context.account, &id);
                 RequiredPermission::new("secretsmanager:RotateSecret", secret)
                     .via("rds")
-                    .demanding(ExplicitAllowRequirement::AllowIfStrict)
+                    .demanding(CallerAllowRequirement::AllowIfStrict)
                     .looked_up(OwnerDataToFetch::Resource)
             }));
         Ok(())
@@ -94,7 +94,7 @@ impl PermissionCollector<'_> {
             self.steps.extend(with_tagging(
                 creation
                     .via("rds")
-                    .demanding(ExplicitAllowRequirement::AllowIfStrict),
+                    .demanding(CallerAllowRequirement::AllowIfStrict),
                 &tags,
                 &[],
             ));

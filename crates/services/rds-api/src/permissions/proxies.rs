@@ -2,8 +2,7 @@
 
 use quorate_rds::proxies::Proxy;
 use quorate_wire::call_permissions::{
-    ExplicitAllowRequirement, OwnerDataToFetch, RequiredPermission, ServiceRole,
-    ServiceRoleExemption,
+    CallerAllowRequirement, OwnerDataToFetch, RequiredPermission, ServiceRole, ServiceRoleExemption,
 };
 use quorate_wire::model::OperationEnum;
 
@@ -71,8 +70,8 @@ impl PermissionCollector<'_> {
             }
         }
         let demand = match self.action {
-            Op::DescribeDBProxyTargetGroups => ExplicitAllowRequirement::Sufficient,
-            _ => ExplicitAllowRequirement::NoDeny,
+            Op::DescribeDBProxyTargetGroups => CallerAllowRequirement::Sufficient,
+            _ => CallerAllowRequirement::NoDeny,
         };
         self.demand_from(first, demand);
         Ok(())

@@ -5,16 +5,16 @@ use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{CrossRegionInstanceSource, Instance};
 use quorate_rds::proxies::Proxy;
 use quorate_wire::call_permissions::{
-    ExplicitAllowRequirement, OwnerDataToFetch, RequiredContextLevel, RequiredPermission, pass_role,
+    CallerAllowRequirement, OwnerDataToFetch, RequiredContextLevel, RequiredPermission, pass_role,
 };
 use quorate_wire::model::OperationEnum;
-use quorate_wire::query_authorization::{mentions, with_request_tags};
+use quorate_wire::query_resource_rules::{mentions, with_request_tags};
 
 use super::condition_keys::{RdsConditionKeys, with_request_keys};
 use super::resource_attributes::{
     BackupIamAttributes, IamResourceAttributes, kind_and_id, with_tags,
 };
-use super::rules::{self, ArnResourceKind, IamResourceUse};
+use super::rules::{self, ArnResourceKind, ResourceParameterUsage};
 use crate::model::{Op, member as m};
 use crate::{RequestContext, Result, invalid, tags};
 
@@ -53,14 +53,20 @@ pub(crate) async fn needs(
         return Ok(vec![RequiredPermission::new(format!("rds:{name}"), "*")]);
     }
     if action == Op::DeleteDBInstanceAutomatedBackup && params.text(m::DbiResourceId).is_none() {
-        rule = vec![(m::DBInstanceAutomatedBackupsArn, IamResourceUse::Backups)];
+        rule = vec![(
+            m::DBInstanceAutomatedBackupsArn,
+            ResourceParameterUsage::Backups,
+        )];
     }
     let mentioned = mentions(rule, params, RESOURCES_MAX)?;
     if depth == RequiredContextLevel::Keys
         || name.contains("DBProx")
-        || mentioned
-            .iter()
-            .any(|(used, _)| matches!(used, IamResourceUse::Source(_) | IamResourceUse::Backups))
+        || mentioned.iter().any(|(used, _)| {
+            matches!(
+                used,
+                ResourceParameterUsage::Source(_) | ResourceParameterUsage::Backups
+            )
+        })
     {
         // Make a quorum read, only to bring the local catalog view up to date. Otherwise the request's handler could find a
         // resource that this permission check has missed.
@@ -76,32 +82,32 @@ pub(crate) async fn needs(
     };
     for (used, name) in mentioned {
         match used {
-            IamResourceUse::Global => gathered.add_global(name).await?,
-            IamResourceUse::GlobalMember => gathered.add_member(name).await?,
-            IamResourceUse::Plain(_)
+            ResourceParameterUsage::Global => gathered.add_global(name).await?,
+            ResourceParameterUsage::GlobalMember => gathered.add_member(name).await?,
+            ResourceParameterUsage::Plain(_)
                 if action.signature().has(m::ResourceName)
                     && name.starts_with(&GlobalCluster::arn(context.account, "")) =>
             {
                 gathered.add_global(name).await?
             }
-            IamResourceUse::Plain(kind) => {
+            ResourceParameterUsage::Plain(kind) => {
                 gathered
                     .add(action, kind, name, OwnerDataToFetch::Resource)
                     .await?
             }
-            IamResourceUse::Source(kind) => {
+            ResourceParameterUsage::Source(kind) => {
                 gathered
                     .add(action, kind, name, OwnerDataToFetch::Data)
                     .await?
             }
-            IamResourceUse::Creates(kind, other) => {
+            ResourceParameterUsage::Creates(kind, other) => {
                 gathered
                     .add(other, kind, name, OwnerDataToFetch::Resource)
                     .await?
             }
-            IamResourceUse::Further(kind) => gathered.add_further(kind, name).await?,
-            IamResourceUse::Backups => gathered.add_backups(name)?,
-            IamResourceUse::Role(demand) => {
+            ResourceParameterUsage::Further(kind) => gathered.add_further(kind, name).await?,
+            ResourceParameterUsage::Backups => gathered.add_backups(name)?,
+            ResourceParameterUsage::Role(demand) => {
                 gathered.own.push(pass_role(name, "rds").demanding(demand))
             }
         }
@@ -130,7 +136,7 @@ impl PermissionCollector<'_> {
     }
 
     /// Sets whether the permissions from this index on need an Allow.
-    pub(super) fn demand_from(&mut self, first: usize, demand: ExplicitAllowRequirement) {
+    pub(super) fn demand_from(&mut self, first: usize, demand: CallerAllowRequirement) {
         for need in &mut self.own[first..] {
             need.demand = demand;
         }
@@ -228,7 +234,7 @@ impl PermissionCollector<'_> {
         let first = self.own.len();
         self.add(self.action, kind, name, OwnerDataToFetch::Resource)
             .await?;
-        self.demand_from(first, ExplicitAllowRequirement::AllowIfStrict);
+        self.demand_from(first, CallerAllowRequirement::AllowIfStrict);
         Ok(())
     }
 
@@ -256,9 +262,9 @@ impl PermissionCollector<'_> {
             let deletes = self.action == Op::DeleteDBInstanceAutomatedBackup
                 && other.resource.contains(":auto-backup:");
             let demand = if deletes {
-                ExplicitAllowRequirement::Sufficient
+                CallerAllowRequirement::Sufficient
             } else {
-                ExplicitAllowRequirement::NoDeny
+                CallerAllowRequirement::NoDeny
             };
             self.own.push(other.demanding(demand));
         }
@@ -276,7 +282,7 @@ impl PermissionCollector<'_> {
     /// on their resources applies.
     async fn add_deny_only(&mut self) -> Result<()> {
         let params = &self.context.params;
-        let (first, mut demand) = (self.own.len(), ExplicitAllowRequirement::NoDeny);
+        let (first, mut demand) = (self.own.len(), CallerAllowRequirement::NoDeny);
         if self.action == Op::DescribeDBInstanceAutomatedBackups {
             for name in [m::DbiResourceId, m::DBInstanceAutomatedBackupsArn]
                 .into_iter()
@@ -286,7 +292,7 @@ impl PermissionCollector<'_> {
             }
             // The request names no instance, but it shows only this one's backups.
             if params.text(m::DBInstanceIdentifier).is_none() {
-                demand = ExplicitAllowRequirement::Sufficient;
+                demand = CallerAllowRequirement::Sufficient;
             }
         } else if self.action == Op::DescribeDBClusterEndpoints
             && let Some(name) = params.text(m::DBClusterEndpointIdentifier)

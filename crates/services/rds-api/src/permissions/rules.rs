@@ -1,8 +1,8 @@
 //! For each RDS action, the request parameters that name the resources on which IAM must authorize it.
 
-use quorate_wire::call_permissions::ExplicitAllowRequirement;
+use quorate_wire::call_permissions::CallerAllowRequirement;
 use quorate_wire::call_permissions::condition_keys::{ConditionKeyPrefix, rds};
-use quorate_wire::query_authorization::ResourceParameterRule;
+use quorate_wire::query_resource_rules::ResourceParameterRule;
 
 use crate::model::{Op, member as m};
 
@@ -92,7 +92,7 @@ impl ArnResourceKind {
 
 /// How an action uses the resource in one request parameter. If the parameter is an ARN, that determines the resource's kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum IamResourceUse {
+pub(super) enum ResourceParameterUsage {
     Plain(ArnResourceKind),
     /// The named resource's data is restored, copied or replicated.
     Source(ArnResourceKind),
@@ -107,7 +107,7 @@ pub(super) enum IamResourceUse {
     /// A cluster of a global cluster, in any region.
     GlobalMember,
     /// The request parameter names an IAM role that is passed to RDS.
-    Role(ExplicitAllowRequirement),
+    Role(CallerAllowRequirement),
 }
 
 /// Request parameters of DB instances that requests about clusters must not have. Multi-AZ DB clusters use the handlers of
@@ -130,7 +130,7 @@ pub(super) const OF_INSTANCES: &[&str] = &[
 
 /// The authorization rule for the groups and IAM roles that an action's settings can name. It is empty for actions that set no
 /// settings.
-pub(super) fn settings(action: Op) -> ResourceParameterRule<IamResourceUse> {
+pub(super) fn settings(action: Op) -> ResourceParameterRule<ResourceParameterUsage> {
     let mut rule = match action {
         Op::CreateDBInstance
         | Op::CreateDBInstanceReadReplica
@@ -139,11 +139,11 @@ pub(super) fn settings(action: Op) -> ResourceParameterRule<IamResourceUse> {
         | Op::RestoreDBInstanceToPointInTime => vec![
             (
                 m::DBParameterGroupName,
-                IamResourceUse::Plain(ArnResourceKind::Parameters),
+                ResourceParameterUsage::Plain(ArnResourceKind::Parameters),
             ),
             (
                 m::OptionGroupName,
-                IamResourceUse::Plain(ArnResourceKind::Options),
+                ResourceParameterUsage::Plain(ArnResourceKind::Options),
             ),
         ],
         Op::CreateDBCluster
@@ -151,26 +151,26 @@ pub(super) fn settings(action: Op) -> ResourceParameterRule<IamResourceUse> {
         | Op::RestoreDBClusterFromSnapshot
         | Op::RestoreDBClusterToPointInTime => vec![(
             m::DBClusterParameterGroupName,
-            IamResourceUse::Plain(ArnResourceKind::ClusterParameters),
+            ResourceParameterUsage::Plain(ArnResourceKind::ClusterParameters),
         )],
         _ => return Vec::new(),
     };
     rule.extend([
         (
             m::DBSubnetGroupName,
-            IamResourceUse::Plain(ArnResourceKind::SubnetGroup),
+            ResourceParameterUsage::Plain(ArnResourceKind::SubnetGroup),
         ),
         (
             m::MonitoringRoleArn,
-            IamResourceUse::Role(ExplicitAllowRequirement::Allow),
+            ResourceParameterUsage::Role(CallerAllowRequirement::Allow),
         ),
     ]);
     rule
 }
 
 #[rustfmt::skip]
-pub(super) fn resources(action: Op) -> ResourceParameterRule<IamResourceUse> {
-    use {ArnResourceKind::*, IamResourceUse::*};
+pub(super) fn resources(action: Op) -> ResourceParameterRule<ResourceParameterUsage> {
+    use {ArnResourceKind::*, ResourceParameterUsage::*};
     match action {
         Op::CreateDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBClusterIdentifier, Plain(Cluster))],
         Op::CreateDBInstanceReadReplica => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::SourceDBInstanceIdentifier, Source(Db)),
@@ -183,8 +183,8 @@ pub(super) fn resources(action: Op) -> ResourceParameterRule<IamResourceUse> {
         Op::DeleteDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::FinalDBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot))],
         Op::RestoreDBInstanceFromDBSnapshot => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBSnapshotIdentifier, Source(Snapshot)),
             (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
-        Op::AddRoleToDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(ExplicitAllowRequirement::Allow))],
-        Op::RemoveRoleFromDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(ExplicitAllowRequirement::AllowIfStrict))],
+        Op::AddRoleToDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(CallerAllowRequirement::Allow))],
+        Op::RemoveRoleFromDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(CallerAllowRequirement::AllowIfStrict))],
         Op::DeleteDBInstanceAutomatedBackup => vec![(m::DbiResourceId, Backups)],
         Op::RestoreDBInstanceToPointInTime => vec![(m::TargetDBInstanceIdentifier, Plain(Db)),
             (m::SourceDBInstanceIdentifier, Source(Db)), (m::SourceDbiResourceId, Backups), (m::SourceDBInstanceAutomatedBackupsArn, Backups)],
@@ -203,8 +203,8 @@ pub(super) fn resources(action: Op) -> ResourceParameterRule<IamResourceUse> {
             (m::DBInstanceParameterGroupName, Plain(Parameters))],
         Op::DeleteDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)),
             (m::FinalDBSnapshotIdentifier, Creates(ClusterSnapshot, Op::CreateDBClusterSnapshot)), (m::FinalDBSnapshotIdentifier, Further(ClusterSnapshot))],
-        Op::AddRoleToDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(ExplicitAllowRequirement::Allow))],
-        Op::RemoveRoleFromDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(ExplicitAllowRequirement::AllowIfStrict))],
+        Op::AddRoleToDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(CallerAllowRequirement::Allow))],
+        Op::RemoveRoleFromDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(CallerAllowRequirement::AllowIfStrict))],
         Op::RestoreDBClusterFromSnapshot => vec![(m::DBClusterIdentifier, Plain(Cluster)),
             (m::SnapshotIdentifier, Source(ClusterSnapshot)), (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
         Op::RestoreDBClusterToPointInTime => vec![(m::DBClusterIdentifier, Plain(Cluster)),
@@ -231,7 +231,7 @@ pub(super) fn resources(action: Op) -> ResourceParameterRule<IamResourceUse> {
         Op::CreateOptionGroup | Op::DescribeOptionGroups | Op::ModifyOptionGroup | Op::DeleteOptionGroup => vec![(m::OptionGroupName, Plain(Options))],
         Op::CreateEventSubscription | Op::DescribeEventSubscriptions | Op::ModifyEventSubscription | Op::DeleteEventSubscription
             | Op::AddSourceIdentifierToSubscription | Op::RemoveSourceIdentifierFromSubscription => vec![(m::SubscriptionName, Plain(Subscription))],
-        Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role(ExplicitAllowRequirement::Allow))],
+        Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role(CallerAllowRequirement::Allow))],
         Op::DescribeDBProxies | Op::DeleteDBProxy => vec![(m::DBProxyName, Plain(Proxy))],
         Op::CreateDBProxyEndpoint | Op::DescribeDBProxyEndpoints => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint)), (m::DBProxyName, Plain(Proxy))],
         Op::ModifyDBProxyEndpoint | Op::DeleteDBProxyEndpoint => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint))],

@@ -5,15 +5,15 @@ use quorate_rds::proxies::{Proxy, ProxyEndpoint};
 use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::xml::XmlElement;
 
-use super::request::{choice, new_endpoint, strings};
+use super::shared_parameters::{choice, new_endpoint, strings};
 use super::store;
-use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid};
+use crate::{HandlerResult, RdsError, RequestContext, Result, identifier, invalid};
 
 const NAME: &str = "DBProxyEndpointName";
 const ENDPOINTS_MAX: usize = 20;
 
 /// `CreateDBProxyEndpoint`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let name = identifier::new_id(&context.params, NAME)?;
     let is_read_only =
         choice(&context.params, "TargetRole", &["READ_WRITE", "READ_ONLY"])? == "READ_ONLY";
@@ -40,7 +40,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `ModifyDBProxyEndpoint`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     retry(|| async {
         let (stored, old_name) = find(context).await?;
         let name = identifier::other_id(&context.params, "NewDBProxyEndpointName")?
@@ -67,7 +67,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DeleteDBProxyEndpoint`.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     retry(|| async {
         let (stored, name) = find(context).await?;
         let mut proxy = stored.record.clone();
@@ -88,7 +88,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DescribeDBProxyEndpoints`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let proxies = store::select(context).await?;
     let requested = context.params.text(NAME);
     let all = proxies

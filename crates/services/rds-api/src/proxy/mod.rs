@@ -3,7 +3,7 @@
 
 pub(crate) mod endpoint;
 pub(crate) mod proxies;
-mod request;
+mod shared_parameters;
 mod store;
-pub(crate) mod target;
+pub(crate) mod target_database;
 pub(crate) mod target_group;

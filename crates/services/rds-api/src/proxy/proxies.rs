@@ -7,16 +7,16 @@ use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryParams;
 use quorate_wire::xml::XmlElement;
 
-use super::request::{choice, new_endpoint, new_resource_id, number, strings};
+use super::shared_parameters::{choice, new_endpoint, new_resource_id, number, strings};
 use super::{endpoint, store, target_group};
-use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid};
+use crate::{HandlerResult, RdsError, RequestContext, Result, identifier, invalid};
 
 /// The most DB proxies in a region. Each has a thread in every gateway. AWS's default quota is 20.
 const PROXIES_MAX: usize = 200;
 pub(crate) const SECRETS_MAX: usize = 200;
 
 /// `CreateDBProxy`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = identifier::new_id(params, "DBProxyName")?;
     let requested = params.required("EngineFamily")?;
@@ -67,7 +67,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `ModifyDBProxy`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     retry(|| async {
         let stored = store::find(context).await?;
         let name = identifier::other_id(&context.params, "NewDBProxyName")?
@@ -95,7 +95,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DeleteDBProxy`.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     retry(|| async {
         let stored = store::find(context).await?;
         store::write(context, Some(&stored), None).await?;
@@ -111,7 +111,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DescribeDBProxies`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?
         .cut(store::select(context).await?, |it| it.id.clone());
     Ok(page.into_result("DBProxies", |it| {

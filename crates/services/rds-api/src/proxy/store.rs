@@ -1,6 +1,6 @@
 //! Reads a proxy's record, and writes it with its rows of the endpoint table.
 
-use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn};
+use quorate_control::{Endpoint, RelayedProtocol, StoredRecord, Txn};
 use quorate_rds::proxies::Proxy;
 
 use crate::{RdsError, RequestContext, Result, endpoint_allocation};
@@ -55,7 +55,7 @@ pub(super) async fn write(
         if !old.contains_key(id) {
             txn = txn.insert(
                 id,
-                &Endpoint::without_targets(endpoint.at, EndpointProtocol::Opaque),
+                &Endpoint::without_targets(endpoint.at, RelayedProtocol::Opaque),
             );
         }
         if old.values().all(|it| it.at != endpoint.at) {

@@ -7,9 +7,9 @@ use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::query::QueryParams;
 use quorate_wire::xml::XmlElement;
 
-use super::request::{new_resource_id, number, strings};
+use super::shared_parameters::{new_resource_id, number, strings};
 use super::store;
-use crate::{Reply, RequestContext, Result, invalid};
+use crate::{HandlerResult, RequestContext, Result, invalid};
 
 const INIT_QUERY_BYTES_MAX: usize = 16 << 10;
 
@@ -27,7 +27,7 @@ pub(super) fn new() -> ProxyTargetGroup {
 }
 
 /// `ModifyDBProxyTargetGroup`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     retry(|| async {
         let stored = store::find(context).await?;
         let mut proxy = Proxy {
@@ -47,7 +47,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DescribeDBProxyTargetGroups`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?
         .cut(vec![store::find(context).await?], |it| it.id.clone());
     Ok(page.into_result("TargetGroups", |it| {

@@ -8,12 +8,12 @@ use quorate_rds::cross_region::{CrossRegionLookupRequest, pending_copy};
 use quorate_rds::events::instance_snapshot_event;
 use quorate_rds::model::{EventCategory, Snapshot, SnapshotStatus};
 
-use crate::cross_region::{self, CrossRegionResource};
+use crate::cross_region_sources::{self, CrossRegionResource};
 use crate::snapshot::{lookup, xml};
-use crate::{RdsError, Reply, RequestContext, Result, option_group};
+use crate::{HandlerResult, RdsError, RequestContext, Result, option_group};
 
 /// `CopyDBSnapshot`.
-pub(crate) async fn copy(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn copy(context: &RequestContext<'_>) -> HandlerResult {
     const TARGET: &str = "TargetDBSnapshotIdentifier";
     let params = &context.params;
     let source = params.required("SourceDBSnapshotIdentifier")?;
@@ -29,7 +29,8 @@ pub(crate) async fn copy(context: &RequestContext<'_>) -> Reply {
         let now = UnixMillis::now();
         let mut settings = original.settings.clone();
         let is_far = original.status == SnapshotStatus::Creating;
-        if let Some(key) = cross_region::key(context, is_far && settings.storage_encrypted)? {
+        if let Some(key) = cross_region_sources::key(context, is_far && settings.storage_encrypted)?
+        {
             (settings.recorded.key, settings.storage_encrypted) = (Some(key), true);
         }
         let engine = &settings.engine;

@@ -6,12 +6,12 @@ use quorate_rds::events::instance_snapshot_event;
 use quorate_rds::model::{EventCategory, Instance, Snapshot, Tag};
 
 use crate::clusters::member;
-use crate::instance::{DatabaseInventory, require_available};
+use crate::instance::{RegionDatabaseRecords, require_available};
 use crate::snapshot::{lookup, xml};
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 /// `CreateDBSnapshot`. The agent of the instance's primary takes it.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     const NAME: &str = "DBSnapshotIdentifier";
     let params = &context.params;
     let name = params.required(NAME)?;
@@ -23,7 +23,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
         )));
     }
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let stored = fleet.find(context, instance)?;
         let (id, snapshot, txn) = intent(context, stored, (NAME, name), &tags).await?;
         if !stored.record.awaits_standby() && !stored.record.awaits_password() {

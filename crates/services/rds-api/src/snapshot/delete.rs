@@ -3,12 +3,12 @@
 use quorate_control::{Txn, retry};
 use quorate_rds::model::{Snapshot, SnapshotStatus};
 
-use crate::instance::DatabaseInventory;
+use crate::instance::RegionDatabaseRecords;
 use crate::snapshot::{lookup, xml};
-use crate::{RdsError, Reply, RequestContext};
+use crate::{HandlerResult, RdsError, RequestContext};
 
 /// `DeleteDBSnapshot`. Its archived objects and its record are removed soon afterwards.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     let name = context.params.required("DBSnapshotIdentifier")?;
     retry(|| async {
         let stored = lookup::find(context, name).await?;
@@ -23,7 +23,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
         if stored.record.status != SnapshotStatus::Failed && !arrives {
             lookup::require_available(&stored)?;
         }
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         if let Some(reader) = fleet.restored_from(&stored.id) {
             return Err(RdsError::InvalidSnapshotState(format!(
                 "DB snapshot {} is being restored to DB instance {reader}.",

@@ -6,9 +6,9 @@ use quorate_wire::marker_pagination::MarkerPageRequest;
 
 use crate::clusters::snapshot::check_type;
 use crate::filter::DescribeFilters;
-use crate::instance::inventory::id_of_kind;
+use crate::instance::preloaded_records::id_of_kind;
 use crate::snapshot::{lookup, xml};
-use crate::{Reply, RequestContext};
+use crate::{HandlerResult, RequestContext};
 
 const FILTERS: [&str; 5] = [
     "db-instance-id",
@@ -19,7 +19,7 @@ const FILTERS: [&str; 5] = [
 ];
 
 /// `DescribeDBSnapshots`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(params, &FILTERS)?;

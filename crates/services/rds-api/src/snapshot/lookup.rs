@@ -5,7 +5,7 @@ use quorate_rds::clusters::model::ClusterSnapshot;
 use quorate_rds::model::{Snapshot, SnapshotStatus, id_of_cluster};
 
 use crate::clusters::snapshot::ShareableSnapshot;
-use crate::instance::inventory::id_of_kind;
+use crate::instance::preloaded_records::id_of_kind;
 use crate::{RdsError, RequestContext, Result, identifier};
 
 /// The catalog id of the snapshot that a request names, either by its case-insensitive identifier or by its ARN in this region.

@@ -5,10 +5,10 @@ use quorate_rds::offerings::is_minor_upgrade;
 
 use crate::restore_upgrade::later_version;
 use crate::snapshot::{lookup, xml};
-use crate::{RdsError, Reply, RequestContext};
+use crate::{HandlerResult, RdsError, RequestContext};
 
 /// `ModifyDBSnapshot`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     let name = context.params.required("DBSnapshotIdentifier")?;
     let requested = context.params.text("EngineVersion");
     retry(|| async {

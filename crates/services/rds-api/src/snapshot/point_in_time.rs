@@ -6,10 +6,10 @@ use quorate_rds::model::{Instance, InstanceContinuousBackup, InstanceSettings, S
 
 use crate::instance::create::{insert, intent};
 use crate::snapshot::restore::settings;
-use crate::{RdsError, Reply, RequestContext, automated_backups, identifier, restore_time};
+use crate::{HandlerResult, RdsError, RequestContext, automated_backups, identifier, restore_time};
 
 /// `RestoreDBInstanceToPointInTime`. The master user's password is that of the time, unless the API has set another since.
-pub(crate) async fn restore_to_point_in_time(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn restore_to_point_in_time(context: &RequestContext<'_>) -> HandlerResult {
     const NAME: &str = "TargetDBInstanceIdentifier";
     let params = &context.params;
     let to = restore_time::requested(params, "RestoreTime")?;

@@ -12,10 +12,10 @@ use crate::instance::create::{insert, intent};
 use crate::instance::{derived_settings, time_windows, validation};
 use crate::restore_upgrade::later_version;
 use crate::snapshot::lookup;
-use crate::{RdsError, Reply, RequestContext, Result, identifier, refused};
+use crate::{HandlerResult, RdsError, RequestContext, Result, identifier, refused};
 
 /// `RestoreDBInstanceFromDBSnapshot`. Master user and password are those of the snapshot.
-pub(crate) async fn restore(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn restore(context: &RequestContext<'_>) -> HandlerResult {
     const NAME: &str = "DBInstanceIdentifier";
     let params = &context.params;
     let id = context.record_id(identifier::new_id(params, NAME)?);

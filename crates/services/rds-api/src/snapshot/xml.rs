@@ -6,8 +6,8 @@ use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
 
 use crate::clusters::multi_az;
-use crate::cross_region::CrossRegionResource;
-use crate::stored_options::snapshot_key;
+use crate::cross_region_sources::CrossRegionResource;
+use crate::stored_option_checks::snapshot_key;
 use crate::subnet_group::vpc_of;
 use crate::{RequestContext, option_group};
 

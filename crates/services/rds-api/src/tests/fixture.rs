@@ -15,7 +15,7 @@ use quorate_rds::log_file_rpc::{
     LogFileClient, LogFileOwner, LogFileRequest, LogFileResponse, read_logs,
 };
 use quorate_rds::model::{
-    Instance, ParameterApplyContext, ParameterSpec, SupportedEngineParameters,
+    Instance, ParameterApplyTiming, ParameterSpec, SupportedEngineParameters,
 };
 use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
@@ -258,7 +258,7 @@ pub(crate) fn parameters() -> SupportedEngineParameters {
         default: String::new(),
         description: format!("About {name}."),
     };
-    use ParameterApplyContext::{Internal, Reload, Start};
+    use ParameterApplyTiming::{Internal, Reload, Start};
     SupportedEngineParameters {
         parameters: vec![
             spec("block_size", Internal, "integer", None),

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method};
 use quorate_base::UnixMillis;
-use quorate_rds::master_secrets::MasterSecretOwners;
+use quorate_rds::master_secret_owners::MasterSecretOwners;
 use quorate_rds::model::{Instance, MasterUserSecret};
 use quorate_secrets::{SecretsController, SecretsService};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Tests of the RDS service through its API calls, on an in-memory catalog.
 
-mod blue_green;
+mod blue_green_controller;
 mod controller;
 pub(crate) mod fixture;
 mod groups;

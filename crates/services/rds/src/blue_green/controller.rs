@@ -13,7 +13,7 @@ use super::{
     LoadedBlueGreenDeployment, rename,
 };
 use crate::clusters::model::Cluster;
-use crate::clusters::transitions::member_endpoint_id;
+use crate::clusters::record_changes::member_endpoint_id;
 use crate::desired_parameters::{WRITABLE, replica_settings};
 use crate::events::RegionAccount;
 use crate::model::{ClientAccessLevel, Instance};

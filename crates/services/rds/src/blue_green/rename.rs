@@ -7,7 +7,7 @@ use quorate_control::{CatalogError, Endpoint, StoredRecord, Txn, View};
 
 use super::{BlueGreenDatabase, BlueGreenDeployment};
 use crate::clusters::model::{Cluster, MemberIdentifierIndex};
-use crate::clusters::transitions::{endpoints, member_endpoint_id, write_endpoints};
+use crate::clusters::record_changes::{endpoints, member_endpoint_id, write_endpoints};
 use crate::model::{Instance, id_of_cluster};
 use crate::proxies::Proxy;
 

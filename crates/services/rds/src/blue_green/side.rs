@@ -7,13 +7,13 @@ use quorate_control::{CatalogError, Endpoint, StoredRecord, Txn, View};
 
 use crate::clusters::member_parameters::{member_parameters, merge_groups};
 use crate::clusters::model::{Cluster, ClusterParameterGroup, ClusterStatus};
-use crate::clusters::transitions::{self, member_endpoint_id};
+use crate::clusters::record_changes::{self, member_endpoint_id};
 use crate::desired_parameters::DesiredParameters;
 use crate::model::{
     ClientAccessLevel, DesiredInstanceState, Instance, InstanceStatus, ParameterGroup,
     PasswordVerifier, RemoteFollowerRegistration,
 };
-use crate::proxies::PlannedInterruption;
+use crate::proxies::PlannedFailoverOrReboot;
 
 /// The blue or the green database of a deployment.
 #[derive(Debug, Clone, PartialEq)]
@@ -275,11 +275,11 @@ impl BlueGreenDatabase {
     }
 
     /// The interruption that a switchover causes for this side's proxies.
-    pub fn interruption(&self) -> PlannedInterruption {
+    pub fn interruption(&self) -> PlannedFailoverOrReboot {
         match self {
-            BlueGreenDatabase::Instance(it) => PlannedInterruption::failover(&it.record),
+            BlueGreenDatabase::Instance(it) => PlannedFailoverOrReboot::failover(&it.record),
             BlueGreenDatabase::Cluster(it) => {
-                PlannedInterruption::of_members(&it.record, it.record.members.values())
+                PlannedFailoverOrReboot::of_members(&it.record, it.record.members.values())
             }
         }
     }
@@ -294,7 +294,7 @@ impl BlueGreenDatabase {
         Ok(match (self, changed) {
             _ if self == changed => either!(self, it => txn.require(it)),
             (BlueGreenDatabase::Cluster(before), BlueGreenDatabase::Cluster(after)) => {
-                transitions::change_in(txn, before, &after.record)
+                record_changes::change_in(txn, before, &after.record)
             }
             (
                 BlueGreenDatabase::Instance(before),

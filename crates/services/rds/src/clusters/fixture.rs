@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, NodeId, UnixMillis};
 
 use crate::clusters::model::{
-    Cluster, ClusterEndpoints, ClusterMember, ClusterSettings, ClusterStatus,
-    ClusterUpgradeHistory, MemberDesiredState, PendingClusterChanges, PendingMemberChanges,
+    Cluster, ClusterEndpoints, ClusterMember, ClusterMemberRunIntent, ClusterSettings,
+    ClusterStatus, ClusterUpgradeHistory, PendingClusterChanges, PendingMemberChanges,
 };
 use crate::model::ClientAccessLevel;
 use crate::model::{
@@ -49,7 +49,7 @@ pub fn member(number: u16, node: NodeId) -> ClusterMember {
         publicly_accessible: false,
         copy_tags_to_snapshot: false,
         pending: PendingMemberChanges::default(),
-        desired: MemberDesiredState::Running,
+        desired: ClusterMemberRunIntent::Running,
         order: None,
         status: InstanceStatus::Available,
         node: Some(node),

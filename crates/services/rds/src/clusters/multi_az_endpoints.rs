@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, NodeId};
 use quorate_control::{CatalogError, Endpoint, EndpointAddress, StoredRecord, Txn, View};
 
-use crate::clusters::transitions::{
+use crate::clusters::record_changes::{
     member_endpoint_id, protocol_of, reader_endpoint_id, write_endpoints,
 };
 use crate::model::{CopyLifecycleState, Instance, TopologyRole, cluster_named};

@@ -15,7 +15,7 @@ use crate::model::{
 
 /// A resource that asks for automated backups, by its identifier.
 #[derive(Clone, Copy)]
-enum BackedUpResource<'w> {
+enum ResourceWithAutomatedBackups<'w> {
     Instance(&'w str),
     Cluster(&'w str),
 }
@@ -70,7 +70,7 @@ fn report(world: &ControllerInputs, node: &NodeId) -> Option<ArchiveHealthReport
 }
 
 /// The resources that have automated backups, by resource id.
-fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, BackedUpResource<'_>> {
+fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, ResourceWithAutomatedBackups<'_>> {
     let wants = |desired: DesiredInstanceState, days: u32| {
         desired != DesiredInstanceState::Deleted && days > 0
     };
@@ -80,7 +80,7 @@ fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, BackedUpResource<'_>> {
         .map(|i| {
             (
                 i.record.resource_id.as_str(),
-                BackedUpResource::Instance(&i.id),
+                ResourceWithAutomatedBackups::Instance(&i.id),
             )
         });
     let clusters = world.clusters.iter();
@@ -89,7 +89,7 @@ fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, BackedUpResource<'_>> {
         .map(|c| {
             (
                 c.record.resource_id.as_str(),
-                BackedUpResource::Cluster(&c.id),
+                ResourceWithAutomatedBackups::Cluster(&c.id),
             )
         });
     instances.chain(clusters).collect()
@@ -98,14 +98,18 @@ fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, BackedUpResource<'_>> {
 fn add_event(
     world: &ControllerInputs,
     txn: Txn,
-    resource: BackedUpResource<'_>,
+    resource: ResourceWithAutomatedBackups<'_>,
     message: &str,
     category: EventCategory,
 ) -> Txn {
     let owner = &world.config.owner;
     let (id, event) = match resource {
-        BackedUpResource::Instance(id) => instance_event(world.now, owner, id, message, category),
-        BackedUpResource::Cluster(id) => cluster_event(world.now, owner, id, message, category),
+        ResourceWithAutomatedBackups::Instance(id) => {
+            instance_event(world.now, owner, id, message, category)
+        }
+        ResourceWithAutomatedBackups::Cluster(id) => {
+            cluster_event(world.now, owner, id, message, category)
+        }
     };
     txn.put(&id, &event)
 }

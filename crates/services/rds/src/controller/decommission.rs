@@ -6,9 +6,9 @@
 use quorate_base::NodeId;
 use quorate_control::{PlannedCatalogChange, StoredRecord};
 
-use crate::clusters::transitions::member_endpoint_id;
+use crate::clusters::record_changes::member_endpoint_id;
 use crate::controller::inputs::ControllerInputs;
-use crate::controller::plan::{change, closed_endpoint};
+use crate::controller::next_instance_change::{change, closed_endpoint};
 use crate::decide::sync_replication::{CAUGHT_UP_BYTES, CAUGHT_UP_MS};
 use crate::model::{CopyLifecycleState, DesiredInstanceState, EventCategory, Instance};
 

@@ -6,10 +6,10 @@
 
 use quorate_control::{PlannedCatalogChange, StoredRecord};
 
-use crate::clusters::transitions::member_endpoint_id;
+use crate::clusters::record_changes::member_endpoint_id;
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::modify::moved_endpoint;
-use crate::controller::plan::change;
+use crate::controller::next_instance_change::change;
 use crate::events::instance_event;
 use crate::model::{EventCategory, Instance, InstanceStatus};
 

@@ -10,8 +10,8 @@ use quorate_kms::{UnusableKeyCause, UnusableKeyRecord};
 
 use crate::clusters::model::{Cluster, ClusterStatus};
 use crate::clusters::multi_az_endpoints::change_endpoints;
-use crate::clusters::transitions;
-use crate::decide::kms_key_lock::{KeyLockRunState, KmsKeyLockStep, decide_key_lock};
+use crate::clusters::record_changes;
+use crate::decide::kms_key_lock::{KmsKeyLockStep, RunStateForKeyLock, decide_key_lock};
 use crate::events::{RegionAccount, cluster_event, instance_event};
 use crate::model::{
     DesiredInstanceState, EventCategory, Instance, InstanceStatus, KmsKeyLock, reported_name,
@@ -56,9 +56,9 @@ impl KmsKeyLockController {
         let phase = match stored.record.status {
             InstanceStatus::Available
             | InstanceStatus::StorageFull
-            | InstanceStatus::IncompatibleParameters => KeyLockRunState::Running,
-            InstanceStatus::Stopped => KeyLockRunState::Stopped,
-            _ => KeyLockRunState::Busy,
+            | InstanceStatus::IncompatibleParameters => RunStateForKeyLock::Running,
+            InstanceStatus::Stopped => RunStateForKeyLock::Stopped,
+            _ => RunStateForKeyLock::Busy,
         };
         let (key_lock, step) = decide_key_lock(phase, stored.record.key_lock, cause)?;
         let mut record = Instance {
@@ -91,9 +91,9 @@ impl KmsKeyLockController {
         cause: Option<UnusableKeyCause>,
     ) -> Option<PlannedCatalogChange> {
         let phase = match stored.record.status {
-            ClusterStatus::Available => KeyLockRunState::Running,
-            ClusterStatus::Stopped => KeyLockRunState::Stopped,
-            _ => KeyLockRunState::Busy,
+            ClusterStatus::Available => RunStateForKeyLock::Running,
+            ClusterStatus::Stopped => RunStateForKeyLock::Stopped,
+            _ => RunStateForKeyLock::Busy,
         };
         let (key_lock, step) = decide_key_lock(phase, stored.record.key_lock, cause)?;
         let mut record = Cluster {
@@ -107,7 +107,7 @@ impl KmsKeyLockController {
         }
         let (message, category) = event_of(key_lock, &format!("cluster {}", stored.id));
         let (id, event) = cluster_event(UnixMillis::now(), &self.0, &stored.id, &message, category);
-        let txn = transitions::change(stored, &record).put(&id, &event);
+        let txn = record_changes::change(stored, &record).put(&id, &event);
         let txn = record.members.keys().fold(txn, |txn, member| {
             self.add_instance_event(txn, member, key_lock)
         });

@@ -4,7 +4,7 @@ use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 
 use crate::controller::backup::ordered_snapshot;
 use crate::controller::inputs::ControllerInputs;
-use crate::controller::plan::change;
+use crate::controller::next_instance_change::change;
 use crate::decide::major_upgrade::{
     MajorUpgradeStep, ReplicaUpgradeStep, decide_replica, decide_upgrade, replicas_behind,
 };

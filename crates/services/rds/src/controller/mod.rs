@@ -4,19 +4,19 @@
 //! the record that it was decided on, so a deposed controller does no harm.
 
 mod archive_notices;
+mod async_standby;
+mod auto_minor_upgrade;
 mod backup;
+mod commit_loss_recovery;
 mod config;
 mod decommission;
 mod endpoint_takeover;
 mod inputs;
 mod kms_key_lock;
-mod lost_commits;
 mod major_upgrade;
-mod minor_upgrade;
 mod modify;
-mod plan;
+mod next_instance_change;
 mod reconcile;
-mod second_standby;
 mod snapshot_cleanup;
 mod storage;
 mod trial_restore;
@@ -26,7 +26,7 @@ pub use config::ControllerConfig;
 pub use inputs::ControllerInputs;
 pub use kms_key_lock::KmsKeyLockController;
 pub use modify::plan_modification;
-pub use plan::plan_instance;
+pub use next_instance_change::plan_instance;
 pub use reconcile::DbInstanceController;
 pub use snapshot_cleanup::{
     ArchivedLogRecord, SnapshotCleanupError, remove_old_log, run_snapshot_upkeep,

@@ -6,13 +6,13 @@ use quorate_wire::request_parameters::ParameterBackedRecord;
 
 use crate::clusters::model::MemberIdentifierIndex;
 use crate::clusters::multi_az_endpoints::change_endpoints;
-use crate::clusters::transitions::member_endpoint_id;
+use crate::clusters::record_changes::member_endpoint_id;
+use crate::controller::auto_minor_upgrade::{awaits_replica, plan_replica_patch};
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::major_upgrade::{
     begun_upgrade, plan_refusal, plan_replica_upgrade, plan_upgrade,
 };
-use crate::controller::minor_upgrade::{awaits_replica, plan_replica_patch};
-use crate::controller::plan::{change, closed_endpoint};
+use crate::controller::next_instance_change::{change, closed_endpoint};
 use crate::decide::rolling_restart::decide_renewal;
 use crate::model::{
     DesiredInstanceState, EventCategory, Instance, InstanceSettings, InstanceStatus,

@@ -10,7 +10,7 @@ use crate::controller::archive_notices::plan_notices;
 use crate::controller::backup::{plan_logs, plan_orphans};
 use crate::controller::config::ControllerConfig;
 use crate::controller::inputs::ControllerInputs;
-use crate::controller::plan::plan_instance;
+use crate::controller::next_instance_change::plan_instance;
 use crate::model::{Instance, Snapshot};
 use crate::proxies::ProxyDrainRequest;
 

@@ -14,7 +14,7 @@ use crate::events::{RegionAccount, instance_snapshot_event};
 use crate::model::{
     EventCategory, InstanceContinuousBackup, Snapshot, SnapshotObject, SnapshotStatus,
 };
-use crate::snapshot_packs::{self, SnapshotPackError};
+use crate::snapshot_pack_transfer::{self, SnapshotPackStorageError};
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
 
@@ -26,7 +26,7 @@ pub enum SnapshotCleanupError {
     Archive(#[from] ArchiveError),
     /// A snapshot's manifest could not be read.
     #[error(transparent)]
-    Packs(#[from] SnapshotPackError),
+    Packs(#[from] SnapshotPackStorageError),
     /// A catalog operation failed.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
@@ -205,7 +205,7 @@ async fn objects_of(
     let Some(object) = &snapshot.object else {
         return Ok(Vec::new());
     };
-    let manifest = snapshot_packs::read_if_intact(archive, object)
+    let manifest = snapshot_pack_transfer::read_if_intact(archive, object)
         .await?
         .unwrap_or_default();
     let names = manifest

@@ -3,7 +3,7 @@
 use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::inputs::ControllerInputs;
-use crate::controller::plan::change;
+use crate::controller::next_instance_change::change;
 use crate::decide::status_transitions::PrimarySpaceState;
 use crate::decide::storage::{StorageAllocation, StorageStep, decide_storage};
 use crate::model::{EventCategory, Instance, MemberReport};
@@ -140,10 +140,10 @@ fn low_storage_message(id: &str, allocation: StorageAllocation, data_bytes: u64)
 #[cfg(test)]
 mod tests {
     use quorate_base::Epoch;
-    use quorate_control::NodeSession;
+    use quorate_control::NodeSessionStatus;
 
     use super::*;
-    use crate::controller::plan::plan_instance;
+    use crate::controller::next_instance_change::plan_instance;
     use crate::fixture::{live_session, poll_catalog};
     use crate::model::{
         Event, InstanceStatus, ReportedMemberEngineState, StorageLimitState, StorageUsageReport,
@@ -169,7 +169,7 @@ mod tests {
         let mut done = Vec::new();
         loop {
             let report = serde_json::to_vec(&report).unwrap();
-            let session = NodeSession {
+            let session = NodeSessionStatus {
                 observed: [(key.clone(), report.into())].into(),
                 ..live_session('a')
             };

@@ -8,7 +8,7 @@ mod messages;
 mod poller;
 mod relay;
 mod replica_clusters;
-mod replicas;
+mod replica_source_cache;
 mod replication_certificates;
 mod rpc_handlers;
 mod snapshot_copy;

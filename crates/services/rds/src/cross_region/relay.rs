@@ -38,7 +38,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 const CONNECTIONS_MAX: usize = 16;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
-type TlsError = Box<dyn std::error::Error + Send + Sync>;
+type RelayTlsError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A local port that forwards to the primary of a replica's cross-region source, at one epoch. Its connections end when it is
 /// dropped.
@@ -202,13 +202,13 @@ async fn pass(
     Ok(bytes)
 }
 
-type TlsCredentials = (
+type ReplicationTunnelCredentials = (
     Arc<RootCertStore>,
     Vec<CertificateDer<'static>>,
     PrivateKeyDer<'static>,
 );
 
-fn parts(issued: &IssuedCertificate) -> Result<TlsCredentials, TlsError> {
+fn parts(issued: &IssuedCertificate) -> Result<ReplicationTunnelCredentials, RelayTlsError> {
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(issued.root_pem.as_bytes()) {
         roots.add(root?)?;
@@ -222,7 +222,7 @@ fn parts(issued: &IssuedCertificate) -> Result<TlsCredentials, TlsError> {
     ))
 }
 
-fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, TlsError> {
+fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, RelayTlsError> {
     let (roots, chain, key) = parts(issued)?;
     let verifier =
         WebPkiClientVerifier::builder_with_provider(roots, quorate_tls::provider()).build()?;
@@ -233,7 +233,7 @@ fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, TlsError> {
     Ok(Arc::new(config).into())
 }
 
-fn connector(issued: &IssuedCertificate) -> Result<TlsConnector, TlsError> {
+fn connector(issued: &IssuedCertificate) -> Result<TlsConnector, RelayTlsError> {
     let (roots, chain, key) = parts(issued)?;
     let config = quorate_tls::client();
     Ok(Arc::new(

@@ -11,7 +11,7 @@ use super::snapshot_copy::pending_cluster_copy;
 use crate::clusters::model::{
     Cluster, ClusterRestoreSource, ClusterSnapshot, ClusterStatus, CrossRegionClusterSource,
 };
-use crate::clusters::transitions;
+use crate::clusters::record_changes;
 use crate::events::cluster_event;
 use crate::global::{rebuilt, replace_volume};
 use crate::model::{
@@ -57,7 +57,7 @@ impl CrossRegionPoller {
             .as_ref()
             .is_none_or(|replica| replica.record.restore.is_none())
         {
-            self.commit(transitions::without_seed(view, Txn::new(), id)?)
+            self.commit(record_changes::without_seed(view, Txn::new(), id)?)
                 .await?;
         }
         let Some(replica) = replica else {
@@ -112,7 +112,7 @@ impl CrossRegionPoller {
             }
         }
         if record != replica.record {
-            txn = transitions::change_in(txn, &replica, &record);
+            txn = record_changes::change_in(txn, &replica, &record);
         }
         if next != following.record {
             txn = txn.replace(&following, &next);

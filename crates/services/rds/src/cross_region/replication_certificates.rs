@@ -13,7 +13,7 @@ use quorate_region::{EngineCertificateIssuer, IssuedCertificate, ReplicationCa};
 
 use crate::blue_green::BlueGreenDeployment;
 use crate::clusters::model::Cluster;
-use crate::clusters::transitions::global_endpoint_id;
+use crate::clusters::record_changes::global_endpoint_id;
 use crate::global::GlobalCluster;
 use crate::model::Instance;
 

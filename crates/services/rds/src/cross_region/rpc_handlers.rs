@@ -21,7 +21,7 @@ use super::replica_clusters::cluster_of;
 use super::{CrossRegionHandlerContext, EngineCertificateInputs, relay};
 use crate::clusters::model::GlobalMembership;
 use crate::clusters::model::{Cluster, ClusterSnapshot, CrossRegionClusterSource, VolumeRecord};
-use crate::clusters::transitions::without_seed;
+use crate::clusters::record_changes::without_seed;
 use crate::global::{GlobalCluster, member_of};
 use crate::model::{
     DesiredInstanceState, Instance, InstanceContinuousBackup, RemoteFollowerRegistration, Snapshot,

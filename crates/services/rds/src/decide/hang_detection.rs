@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_engines::ThreadStates;
+use quorate_engines::OsThreadStates;
 
 /// The time between two probes of an engine. Probes are counted, and not seconds: a host that was paused has seen nothing.
 pub const PROBE_EVERY: Duration = Duration::from_secs(4);
@@ -12,7 +12,7 @@ const PROBES_OF_FOLLOWER: u32 = 15;
 
 /// One probe of an engine that has not simply answered.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct HangProbeResult {
+pub struct EngineHangSymptoms {
     /// Whether the administrator's open connection got any answer.
     pub answers_ping: bool,
     /// Whether a new connection got any answer, a refusal included.
@@ -20,7 +20,7 @@ pub struct HangProbeResult {
     /// Whether a follower has whole records to replay, waits for nothing, and has replayed none since the last probe.
     pub is_replay_stuck: bool,
     /// The states of the engine's threads.
-    pub vitals: ThreadStates,
+    pub vitals: OsThreadStates,
     /// Whether the engine's files are on a volume, which it may have to wait for without being at fault.
     pub is_on_volume: bool,
     /// Whether the engine is to end anyway, as for a reboot.
@@ -31,7 +31,7 @@ pub struct HangProbeResult {
 
 /// Whether a probe has found no progress at all.
 #[must_use]
-pub fn is_stalled(facts: HangProbeResult) -> bool {
+pub fn is_stalled(facts: EngineHangSymptoms) -> bool {
     let sleeps = !facts.answers_login && !facts.vitals.is_working && !facts.is_on_volume;
     facts.vitals.is_main_stopped
         || (facts.is_replay_stuck
@@ -42,7 +42,7 @@ pub fn is_stalled(facts: HangProbeResult) -> bool {
 
 /// Whether an engine that was stalled at this many probes in a row is killed.
 #[must_use]
-pub fn is_hung(facts: HangProbeResult, stalled_probes: u32) -> bool {
+pub fn is_hung(facts: EngineHangSymptoms, stalled_probes: u32) -> bool {
     let is_urgent = facts.writes || facts.is_to_end;
     stalled_probes
         >= if is_urgent {
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn silence_is_a_stall_only_without_a_reason_for_it() {
-        type Change = fn(&mut HangProbeResult);
+        type Change = fn(&mut EngineHangSymptoms);
         let cases: [(&str, Change, bool); 10] = [
             (
                 "a replay that sleeps",
@@ -110,7 +110,7 @@ mod tests {
             ),
         ];
         for (case, change, expected) in cases {
-            let mut facts = HangProbeResult::default();
+            let mut facts = EngineHangSymptoms::default();
             change(&mut facts);
             assert_eq!(is_stalled(facts), expected, "{case}");
         }
@@ -118,8 +118,8 @@ mod tests {
 
     #[test]
     fn a_writer_is_killed_sooner_than_a_follower() {
-        let follower = HangProbeResult::default();
-        let writer = HangProbeResult {
+        let follower = EngineHangSymptoms::default();
+        let writer = EngineHangSymptoms {
             writes: true,
             ..follower
         };

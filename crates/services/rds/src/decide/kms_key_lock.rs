@@ -5,7 +5,7 @@ use quorate_kms::UnusableKeyCause;
 use crate::model::KmsKeyLock;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum KeyLockRunState {
+pub(crate) enum RunStateForKeyLock {
     Running,
     Stopped,
     /// An operation on the instance or cluster is in progress. It finishes before the stop, as a half-done upgrade or restore could
@@ -23,27 +23,27 @@ pub(crate) enum KmsKeyLockStep {
 /// Decides whether to stop or start a resource because of its KMS key's state. Also returns the resource's new key lock; none if
 /// nothing is due.
 pub(crate) fn decide_key_lock(
-    phase: KeyLockRunState,
+    phase: RunStateForKeyLock,
     mark: Option<KmsKeyLock>,
     cause: Option<UnusableKeyCause>,
 ) -> Option<(Option<KmsKeyLock>, KmsKeyLockStep)> {
-    let resumes = phase == KeyLockRunState::Running || mark.is_some_and(|mark| mark.resumes);
+    let resumes = phase == RunStateForKeyLock::Running || mark.is_some_and(|mark| mark.resumes);
     let next = cause.map(|cause| KmsKeyLock {
         resumes,
         is_final: cause == UnusableKeyCause::Deleted,
     });
     match (phase, next) {
-        (KeyLockRunState::Busy, _) => None,
-        (KeyLockRunState::Running, Some(_)) => Some((next, KmsKeyLockStep::Stop)),
-        (KeyLockRunState::Stopped, None) if resumes => Some((None, KmsKeyLockStep::Start)),
+        (RunStateForKeyLock::Busy, _) => None,
+        (RunStateForKeyLock::Running, Some(_)) => Some((next, KmsKeyLockStep::Stop)),
+        (RunStateForKeyLock::Stopped, None) if resumes => Some((None, KmsKeyLockStep::Start)),
         _ => (next != mark).then_some((next, KmsKeyLockStep::Stay)),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::KeyLockRunState::{Busy, Running, Stopped};
     use super::KmsKeyLockStep::{Start, Stay, Stop};
+    use super::RunStateForKeyLock::{Busy, Running, Stopped};
     use super::*;
 
     #[test]

@@ -39,7 +39,7 @@ pub struct UpstreamPrimary {
 
 /// The state of a member's data on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ObservedDataState {
+pub enum OnDiskDataState {
     /// The server has no data on disk, or only the remains of an interrupted copy.
     None,
     /// The data on disk is complete, but its incarnation number differs from the one that the catalog has for this server.
@@ -87,7 +87,7 @@ pub struct MemberStepInputs {
     /// The primary that a follower should replicate from; none while that primary does not serve.
     pub upstream: Option<UpstreamPrimary>,
     /// The state of the member's data on disk.
-    pub copy: ObservedDataState,
+    pub copy: OnDiskDataState,
     /// The state of the engine.
     pub engine: ObservedEngineState,
     /// Whether the engine exited unexpectedly since it was last started.
@@ -158,7 +158,7 @@ pub fn decide_member(facts: &MemberStepInputs) -> MemberStep {
 }
 
 fn decide_primary_step(facts: &MemberStepInputs) -> MemberStep {
-    if facts.behind && facts.copy != ObservedDataState::None {
+    if facts.behind && facts.copy != OnDiskDataState::None {
         return match facts.engine {
             ObservedEngineState::Down if facts.in_sync => {
                 MemberStep::Wait("its data is older than the standby's, which has to take over")
@@ -169,40 +169,40 @@ fn decide_primary_step(facts: &MemberStepInputs) -> MemberStep {
     }
     match (&facts.copy, facts.engine) {
         (_, ObservedEngineState::Follows) if facts.lease_held => MemberStep::Promote,
-        (ObservedDataState::Led(lineage), ObservedEngineState::Leads) if *lineage == facts.own => {
+        (OnDiskDataState::Led(lineage), ObservedEngineState::Leads) if *lineage == facts.own => {
             MemberStep::Supervise
         }
         // The engine is still primary of an older epoch, although the catalog has failed over and back. Stop it: only followers are
         // rewound or recopied.
         (_, ObservedEngineState::Leads) => MemberStep::Stop,
-        (ObservedDataState::Led(lineage), _)
+        (OnDiskDataState::Led(lineage), _)
             if facts.primary_down && facts.failed && *lineage == facts.own =>
         {
             MemberStep::Found
         }
         (_, _) if facts.primary_down => MemberStep::Wait("the standby is about to be promoted"),
-        (ObservedDataState::Led(lineage), ObservedEngineState::Down)
+        (OnDiskDataState::Led(lineage), ObservedEngineState::Down)
             if facts.upgrades && *lineage == facts.own =>
         {
             MemberStep::Upgrade
         }
-        (ObservedDataState::Led(lineage), ObservedEngineState::Down)
+        (OnDiskDataState::Led(lineage), ObservedEngineState::Down)
             if facts.crashed && facts.in_sync && *lineage == facts.own =>
         {
             MemberStep::ReportDown
         }
         (_, _) if !facts.lease_held => MemberStep::Wait("the node does not hold its lease"),
-        (ObservedDataState::None | ObservedDataState::Outdated, _) if facts.ever_served => {
+        (OnDiskDataState::None | OnDiskDataState::Outdated, _) if facts.ever_served => {
             MemberStep::Lost("the primary's data is missing")
         }
-        (ObservedDataState::None, _) => MemberStep::Initialize,
-        (ObservedDataState::Outdated, _) => MemberStep::Remove,
-        (ObservedDataState::Led(lineage), _) if *lineage == facts.own => MemberStep::StartLeader,
-        (ObservedDataState::Led(_), _) if facts.resumes => MemberStep::Resume,
-        (ObservedDataState::Led(_), _) => {
+        (OnDiskDataState::None, _) => MemberStep::Initialize,
+        (OnDiskDataState::Outdated, _) => MemberStep::Remove,
+        (OnDiskDataState::Led(lineage), _) if *lineage == facts.own => MemberStep::StartLeader,
+        (OnDiskDataState::Led(_), _) if facts.resumes => MemberStep::Resume,
+        (OnDiskDataState::Led(_), _) => {
             MemberStep::Lost("the primary's data is from an older epoch")
         }
-        (ObservedDataState::Followed(_), _) => MemberStep::StartFollower(None),
+        (OnDiskDataState::Followed(_), _) => MemberStep::StartFollower(None),
     }
 }
 
@@ -224,7 +224,7 @@ fn decide_follower(facts: &MemberStepInputs) -> MemberStep {
         return MemberStep::Rebuild;
     }
     match (&facts.copy, facts.engine) {
-        (ObservedDataState::Followed(lineage), engine) if *lineage == upstream.lineage => {
+        (OnDiskDataState::Followed(lineage), engine) if *lineage == upstream.lineage => {
             match engine {
                 ObservedEngineState::Down => MemberStep::StartFollower(Some(upstream.clone())),
                 ObservedEngineState::Follows => MemberStep::Supervise,
@@ -233,16 +233,14 @@ fn decide_follower(facts: &MemberStepInputs) -> MemberStep {
         }
         (_, ObservedEngineState::Leads) => MemberStep::Stop,
         // The data is missing, or belongs to an earlier incarnation of the member, so the engine must not keep running on it.
-        (ObservedDataState::None | ObservedDataState::Outdated, ObservedEngineState::Follows) => {
+        (OnDiskDataState::None | OnDiskDataState::Outdated, ObservedEngineState::Follows) => {
             MemberStep::Stop
         }
-        (ObservedDataState::None | ObservedDataState::Outdated, ObservedEngineState::Down) => {
+        (OnDiskDataState::None | OnDiskDataState::Outdated, ObservedEngineState::Down) => {
             MemberStep::Copy(upstream.clone())
         }
-        (ObservedDataState::Followed(_), _) if facts.is_replica => {
-            MemberStep::Turn(upstream.clone())
-        }
-        (ObservedDataState::Led(_) | ObservedDataState::Followed(_), _) => {
+        (OnDiskDataState::Followed(_), _) if facts.is_replica => MemberStep::Turn(upstream.clone()),
+        (OnDiskDataState::Led(_) | OnDiskDataState::Followed(_), _) => {
             MemberStep::Realign(upstream.clone())
         }
     }

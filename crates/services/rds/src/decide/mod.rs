@@ -5,16 +5,16 @@
 
 pub mod apply_backlog;
 pub mod backup;
-pub mod disk_reserve;
 pub mod failover;
+pub mod follower_recopy;
 pub mod hang_detection;
 pub(crate) mod kms_key_lock;
+pub mod lost_commit_detection;
+pub mod low_disk_thresholds;
 pub mod major_upgrade;
 pub mod member;
-pub mod minor_upgrade;
+pub mod minor_upgrade_target;
 pub mod placement;
-pub mod recovery_shortfall;
-pub mod replication_stream;
 pub mod rolling_restart;
 pub mod second_standby;
 pub mod status_transitions;

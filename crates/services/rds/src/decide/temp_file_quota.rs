@@ -2,7 +2,7 @@
 
 use quorate_engines::TemporaryFileUsage;
 
-use crate::decide::disk_reserve::FileSystemSpace;
+use crate::decide::low_disk_thresholds::FileSystemSpace;
 use crate::decide::storage::StorageAllocation;
 
 /// The space for a server's temporary files.

@@ -5,7 +5,7 @@
 use quorate_backup::UnrestorableReason;
 use quorate_base::{Epoch, UnixMillis};
 
-use crate::model::{InstanceRestoreSource, ReferenceChecksumOutcome, ReferenceChecksumRequest};
+use crate::model::{InstanceRestoreSource, ReferenceChecksumOutcome, TrialRestoreChecksumRequest};
 
 /// The time limit for computing checksums on the primary: its snapshot keeps old rows from being removed.
 const READ_MAX_MS: u64 = 120_000;
@@ -15,9 +15,9 @@ const WAIT_MAX_MS: u64 = 600_000;
 
 /// The next step towards a trial restore that is due.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TrialRestoreStep {
+pub enum TrialRestoreStartAction {
     /// Ask the primary for new checksums of its data, to compare the trial restore with. This replaces any earlier request.
-    Order(ReferenceChecksumRequest),
+    Order(TrialRestoreChecksumRequest),
     /// Start the trial restore, from this snapshot and log.
     Begin(InstanceRestoreSource),
 }
@@ -26,14 +26,14 @@ pub enum TrialRestoreStep {
 /// the latest one.
 #[must_use]
 pub fn decide_trial(
-    order: Option<&ReferenceChecksumRequest>,
+    order: Option<&TrialRestoreChecksumRequest>,
     epoch: Epoch,
     choose: impl Fn(Option<UnixMillis>) -> Result<InstanceRestoreSource, UnrestorableReason>,
     every_ms: u64,
     now: UnixMillis,
-) -> Option<TrialRestoreStep> {
+) -> Option<TrialRestoreStartAction> {
     let latest = choose(None).ok()?;
-    let anew = TrialRestoreStep::Order(ReferenceChecksumRequest {
+    let anew = TrialRestoreStartAction::Order(TrialRestoreChecksumRequest {
         asked_at: now,
         within_ms: READ_MAX_MS.min(every_ms / 4),
         outcome: None,
@@ -44,7 +44,7 @@ pub fn decide_trial(
     let is_late = now.millis_since(order.asked_at) > WAIT_MAX_MS;
     let give_up = |why: &str| {
         is_late.then(|| {
-            TrialRestoreStep::Order(ReferenceChecksumRequest {
+            TrialRestoreStartAction::Order(TrialRestoreChecksumRequest {
                 outcome: Some(ReferenceChecksumOutcome::Failed(why.to_owned())),
                 ..order.clone()
             })
@@ -52,11 +52,11 @@ pub fn decide_trial(
     };
     match &order.outcome {
         None => give_up("the primary took none"),
-        Some(ReferenceChecksumOutcome::Failed(_)) => Some(TrialRestoreStep::Begin(latest)),
+        Some(ReferenceChecksumOutcome::Failed(_)) => Some(TrialRestoreStartAction::Begin(latest)),
         Some(ReferenceChecksumOutcome::Taken(taken)) if taken.epoch != epoch => Some(anew),
         Some(ReferenceChecksumOutcome::Taken(taken)) => match choose(Some(taken.ended)) {
             Ok(restore) if restore.object.complete_at < Some(taken.began) => {
-                Some(TrialRestoreStep::Begin(restore))
+                Some(TrialRestoreStartAction::Begin(restore))
             }
             Err(UnrestorableReason::TooLate(_)) => {
                 give_up("the log of their point in time was not archived")
@@ -122,18 +122,18 @@ mod tests {
                 "restore to None",
             ),
         ] {
-            let order = ReferenceChecksumRequest {
+            let order = TrialRestoreChecksumRequest {
                 asked_at: UnixMillis(0),
                 within_ms: 1,
                 outcome,
             };
             let step = match decide_trial(Some(&order), Epoch(2), choose, 8, UnixMillis(now)) {
                 None => String::from("wait"),
-                Some(TrialRestoreStep::Order(next)) if next.outcome.is_none() => {
+                Some(TrialRestoreStartAction::Order(next)) if next.outcome.is_none() => {
                     String::from("order")
                 }
-                Some(TrialRestoreStep::Order(_)) => String::from("give up"),
-                Some(TrialRestoreStep::Begin(restore)) => {
+                Some(TrialRestoreStartAction::Order(_)) => String::from("give up"),
+                Some(TrialRestoreStartAction::Begin(restore)) => {
                     format!("restore to {:?}", restore.log.unwrap().to.map(|to| to.0))
                 }
             };

@@ -7,7 +7,7 @@ use quorate_control::{
     CatalogError, Controller, NodeRoster, PlannedCatalogChange, StoredRecord, Txn, View, key_of,
 };
 
-use super::cluster_role::align;
+use super::role_reconciliation::align;
 use super::{GlobalCluster, GlobalPrimaryChange, begin_rebuild, member_of, write};
 use crate::clusters::model::{Cluster, ClusterStatus};
 use crate::events::RegionAccount;

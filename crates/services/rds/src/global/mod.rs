@@ -6,16 +6,16 @@
 //!
 //! Must not know how a log travels: secondaries are replica clusters, which `regions` connects.
 
-mod cluster_role;
 mod controller;
 mod rebuild;
 mod record;
 mod record_sync;
+mod role_reconciliation;
 #[cfg(test)]
 mod tests;
 
-pub use cluster_role::{leave, member_of, write};
 pub use controller::GlobalClusterController;
 pub use rebuild::{begin_rebuild, rebuilt, replace_volume};
 pub use record::{GlobalCluster, GlobalClusterMember, GlobalPrimaryChange};
 pub use record_sync::GlobalRecordSynchronizer;
+pub use role_reconciliation::{leave, member_of, write};

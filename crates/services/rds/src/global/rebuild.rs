@@ -9,7 +9,7 @@ use crate::clusters::model::{
     ClusterUpgradeHistory, CrossRegionClusterSource, GlobalMembership, MemberIdentifierIndex,
     SecondaryRebuild, VolumeRecord,
 };
-use crate::clusters::transitions;
+use crate::clusters::record_changes;
 use crate::events::{RegionAccount, cluster_event};
 use crate::model::{EventCategory, SnapshotStatus, SourceRegionContact, resource_id};
 use crate::proxies::Proxy;
@@ -53,7 +53,7 @@ pub fn begin_rebuild(
         own.is_streaming = false;
     }
     let (id, event) = cluster_event(now, owner, &stored.id, &message, EventCategory::Failure);
-    transitions::change_in(txn, stored, &next).put(&id, &event)
+    record_changes::change_in(txn, stored, &next).put(&id, &event)
 }
 
 /// The record of a global cluster's secondary with a new, empty volume, which awaits a snapshot of the primary. None unless the
@@ -135,7 +135,7 @@ pub fn replace_volume(
         if let Some(own) = abandoned.global.as_mut().filter(|_| !old.record.created) {
             own.copied_at = UnixMillis::now();
         }
-        return Ok(Some(transitions::change(old, &abandoned)));
+        return Ok(Some(record_changes::change(old, &abandoned)));
     }
     let restores_it = |it: &Cluster| {
         it.status == ClusterStatus::Creating
@@ -162,6 +162,6 @@ pub fn replace_volume(
     }
     let txn = Proxy::retarget(view, txn, old_id, &next.resource_id)?;
     Ok(Some(
-        transitions::change_in(txn, old, next).discard::<VolumeRecord>(old_id),
+        record_changes::change_in(txn, old, next).discard::<VolumeRecord>(old_id),
     ))
 }

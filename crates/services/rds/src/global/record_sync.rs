@@ -25,7 +25,7 @@ const PROPOSE: &str = "rds.global-propose";
 const SPREAD_WITHIN: Duration = Duration::from_secs(2);
 const PROPOSALS_MAX: usize = 8;
 
-type GlobalClusterRecords = BTreeMap<String, GlobalCluster>;
+type GlobalClustersById = BTreeMap<String, GlobalCluster>;
 
 /// This region's copies of global clusters' records, and its links to other regions.
 #[derive(Clone)]
@@ -46,7 +46,7 @@ impl GlobalRecordSynchronizer {
             &self.links,
             router,
             EXCHANGE,
-            move |_, theirs: GlobalClusterRecords| {
+            move |_, theirs: GlobalClustersById| {
                 let own = own.clone();
                 async move { own.merge(theirs).await }
             },
@@ -103,11 +103,8 @@ impl GlobalRecordSynchronizer {
             .await
     }
 
-    async fn merge(
-        &self,
-        theirs: GlobalClusterRecords,
-    ) -> Result<GlobalClusterRecords, CatalogError> {
-        let mut newer = GlobalClusterRecords::new();
+    async fn merge(&self, theirs: GlobalClustersById) -> Result<GlobalClustersById, CatalogError> {
+        let mut newer = GlobalClustersById::new();
         for (id, record) in theirs {
             let stands = self.adopt(&id, &record).await?;
             if stands != record {
@@ -171,7 +168,7 @@ impl GlobalRecordSynchronizer {
     pub(crate) async fn exchange(
         &self,
         region: &RegionName,
-        own: &GlobalClusterRecords,
+        own: &GlobalClustersById,
     ) -> Result<(), CatalogError> {
         self.merge(self.ask(region, EXCHANGE, own).await?)
             .await
@@ -189,7 +186,7 @@ impl GlobalRecordSynchronizer {
 
     /// Syncs one global cluster's record with every region that answers in time. Gossip reaches the other regions later.
     pub async fn sync_with_regions(&self, id: &str) -> Result<(), CatalogError> {
-        let own = &GlobalClusterRecords::from_iter(
+        let own = &GlobalClustersById::from_iter(
             self.catalog.read(id).await?.map(|it| (it.id, it.record)),
         );
         let exchange = |region| async move {

@@ -7,24 +7,24 @@ use quorate_engines::CutoverLogPosition;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::cluster_role::decide_role;
 use super::controller::decide_cancellation;
+use super::role_reconciliation::decide_role;
 use super::*;
 use crate::clusters::fixture;
 use crate::clusters::model::{Cluster, GlobalMembership, WriteHistoryId, WriterDemotion};
-use crate::clusters::transitions::endpoints;
+use crate::clusters::record_changes::endpoints;
 
 const DEADLINE: UnixMillis = UnixMillis(1_000);
 
 /// A simulated region. Its engine takes on the role in its record only when the test calls `run_agent`.
-struct SimulatedRegion {
+struct SimulatedGlobalClusterRegion {
     name: RegionName,
     global: GlobalCluster,
     cluster: Cluster,
     takes_writes: bool,
 }
 
-fn sites() -> [SimulatedRegion; 3] {
+fn sites() -> [SimulatedGlobalClusterRegion; 3] {
     let names: [RegionName; 3] =
         ["us-east-1", "eu-west-1", "ap-northeast-2"].map(|name| name.parse().unwrap());
     let history = WriteHistoryId {
@@ -71,7 +71,7 @@ fn sites() -> [SimulatedRegion; 3] {
         global: Some(own),
         ..fixture::cluster(1)
     };
-    names.map(|name| SimulatedRegion {
+    names.map(|name| SimulatedGlobalClusterRegion {
         cluster: decide_role(&global, &name, &cluster),
         global: global.clone(),
         takes_writes: name == global.home,
@@ -79,7 +79,7 @@ fn sites() -> [SimulatedRegion; 3] {
     })
 }
 
-impl SimulatedRegion {
+impl SimulatedGlobalClusterRegion {
     fn adopt(&mut self, global: &GlobalCluster) {
         if global.rank() > self.global.rank() {
             self.global = global.clone();
@@ -196,7 +196,7 @@ fn a_history_never_has_two_writers_and_gossip_leaves_exactly_one() {
 
 #[test]
 fn the_writer_endpoint_leads_nowhere_while_the_primary_changes() {
-    let targets = |site: &SimulatedRegion| {
+    let targets = |site: &SimulatedGlobalClusterRegion| {
         endpoints("shop", &site.cluster)["rds-global:world"]
             .targets
             .clone()

@@ -1,13 +1,13 @@
 //! RPCs with which gateways fetch DB instances' log files from their nodes.
 
-mod reader;
+mod local_log_files;
 
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::BoxedFuture;
 
-pub use reader::read_logs;
+pub use local_log_files::read_logs;
 
 /// The RPC method that lists and reads log files.
 pub const LOGS_METHOD: &str = "rds.logs";
@@ -27,12 +27,12 @@ pub struct LogFileRequest {
     /// The resource that owns the log files.
     pub owner: LogFileOwner,
     /// The part of a log file to read; none to list the files.
-    pub piece: Option<LogFilePortion>,
+    pub piece: Option<LogFilePortionRequest>,
 }
 
 /// The part of a DB instance's log file that a request asks for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogFilePortion {
+pub struct LogFilePortionRequest {
     /// The log file's name in the API. It is only matched against the names of existing files.
     pub file: String,
     /// The position in the log file at which to begin reading.

@@ -3,15 +3,14 @@
 //! This module owns the record types and their versions. It must not know how records are read, written or acted on.
 
 mod archive_health;
-mod backup;
-mod client_access;
+mod commit_loss_transitions;
+mod continuous_backup;
 mod cross_region;
 mod event;
 mod event_subscription;
 mod installed_engines;
 mod instance;
 mod kms_key_lock;
-mod lost_commits;
 mod major_upgrade;
 mod multi_az_cluster;
 mod option_group;
@@ -22,20 +21,20 @@ mod settings;
 mod snapshot;
 pub(crate) mod snapshot_status;
 mod status;
-mod storage;
+mod storage_limit_state;
 mod stored_options;
 mod subnet_group;
+mod switchover_access;
 mod topology;
 mod topology_transitions;
 mod trial_restore;
 
 pub use archive_health::ArchiveHealthReport;
 pub(crate) use archive_health::ArchiveOutageNoticeRecord;
-pub use backup::{
+pub use continuous_backup::{
     ArchivedLogOffset, InstanceContinuousBackup, LogArchiverId, LogToReplay, RetainedBackupSource,
     SuspectLogFinding,
 };
-pub use client_access::ClientAccessLevel;
 pub use cross_region::{
     CrossRegionInstanceSource, CrossRegionReplicationPurpose, RemoteFollowerRegistration,
     SourceRegionContact,
@@ -64,21 +63,22 @@ pub use settings::InstanceSettings;
 pub use snapshot::{InstanceRestoreSource, Snapshot, SnapshotObject};
 pub use snapshot_status::SnapshotStatus;
 pub use status::InstanceStatus;
-pub use storage::StorageLimitState;
+pub use storage_limit_state::StorageLimitState;
 pub use stored_options::{
     ActivityStreamSettings, AssociatedRole, PerformanceInsightsSettings, StoredOptions,
 };
 pub use subnet_group::SubnetGroup;
+pub use switchover_access::ClientAccessLevel;
 pub use topology::{
     CopyLifecycleState, Failover, InstanceMember, InstanceTopology, LostCommitsEvidence,
     TopologyRole,
 };
 pub use trial_restore::{
-    PassedTrialRestore, ReferenceChecksumOutcome, ReferenceChecksumRequest, ReferenceChecksums,
-    TrialRestore,
+    PassedTrialRestore, ReferenceChecksumOutcome, ReferenceChecksums, TrialRestore,
+    TrialRestoreChecksumRequest,
 };
 
 pub use quorate_engines::ArchivedLogPosition;
 pub use quorate_wire::tags::{Tag, users_tags};
 
-pub use crate::offerings::{ParameterApplyContext, ParameterSpec, PasswordVerifier};
+pub use crate::offerings::{ParameterApplyTiming, ParameterSpec, PasswordVerifier};

@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{Epoch, NodeId, UnixMillis, ZoneName};
-use quorate_control::RollbackCounter;
+use quorate_control::DiskRollbackCounter;
 
 /// The nodes that hold a DB instance's data, and which of them is the primary.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +80,7 @@ pub struct InstanceMember {
 #[serde(rename_all = "kebab-case")]
 pub enum LostCommitsEvidence {
     /// The node's disk was rolled back, as by restoring a disk image, to a state before this stamp was written to it.
-    Disk(RollbackCounter),
+    Disk(DiskRollbackCounter),
     /// The member's log ends before what it had acknowledged, or its files are damaged otherwise.
     Log,
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
-use quorate_engines::ChecksumCursor;
+use quorate_engines::TableChecksumCursor;
 
 use crate::model::{InstanceContinuousBackup, InstanceRestoreSource};
 
@@ -31,7 +31,7 @@ pub struct PassedTrialRestore {
 
 /// The request to the primary's agent for the checksums of the next trial restore. It stays until that trial is over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReferenceChecksumRequest {
+pub struct TrialRestoreChecksumRequest {
     /// When the checksums were requested.
     pub asked_at: UnixMillis,
     /// The time limit for computing the checksums on the primary.
@@ -61,10 +61,10 @@ pub struct ReferenceChecksums {
     /// The latest possible time of the database snapshot that was checksummed.
     pub ended: UnixMillis,
     /// The point in the data at which the next trial restore's checksums continue, if the data is too large to checksum at once.
-    pub next: Option<ChecksumCursor>,
+    pub next: Option<TableChecksumCursor>,
 }
 
-impl ReferenceChecksumRequest {
+impl TrialRestoreChecksumRequest {
     /// The archive folder that holds the checksums which the primary computes for this request.
     #[must_use]
     pub fn folder(&self, resource_id: &str) -> String {

@@ -4,7 +4,7 @@
 //! From the extensions' manuals; numbers are in the parameter's own unit.
 
 use crate::offerings::{
-    EngineProgram, FORCE_SSL, LOGICAL_REPLICATION, ParameterApplyContext, ParameterSpec,
+    EngineProgram, FORCE_SSL, LOGICAL_REPLICATION, ParameterApplyTiming, ParameterSpec,
 };
 
 /// The type and allowed values of a parameter that RDS adds to those of the engine.
@@ -19,7 +19,7 @@ pub(super) enum AddedParameterType {
 }
 
 use AddedParameterType::{Bool, Integer, Real, Text, Word, Words};
-use ParameterApplyContext::{Reload, Start};
+use ParameterApplyTiming::{Reload, Start};
 
 const INT_MAX: &str = "2147483647";
 const LEVELS: &[&str] = &[
@@ -50,7 +50,7 @@ const AUDITED: &[&str] = &[
 
 pub(super) type AddedParameter = (
     &'static str,
-    ParameterApplyContext,
+    ParameterApplyTiming,
     AddedParameterType,
     &'static str,
     &'static str,

@@ -110,7 +110,9 @@ pub fn find_default(engine_version: &str, name: &str) -> Option<ParameterDefault
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::offerings::{EngineProgram, ParameterRule, all_classes, evaluate, rule_of};
+    use crate::offerings::{
+        EngineParameterTreatment, EngineProgram, all_classes, evaluate, rule_of,
+    };
 
     #[test]
     fn every_default_has_a_value_for_every_class() {
@@ -137,7 +139,7 @@ mod tests {
     fn no_default_is_for_a_parameter_that_quorate_owns() {
         assert!(parameter_defaults("15.18").all(|default| matches!(
             rule_of(EngineProgram::Postgres, default.name),
-            None | Some(ParameterRule::Open)
+            None | Some(EngineParameterTreatment::Open)
         )));
     }
 

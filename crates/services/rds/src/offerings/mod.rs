@@ -34,8 +34,8 @@ pub use parameter_rules::postgres::{
     ACCEPTED_PASSWORDS, FORCE_SSL, LOGICAL_REPLICATION, RESTRICTED_PASSWORDS,
     lends_admin_privileges,
 };
-pub use parameter_rules::{ParameterRule, is_aws_name, rule_of};
-pub use parameter_spec::{ParameterApplyContext, ParameterSpec};
+pub use parameter_rules::{EngineParameterTreatment, is_aws_name, rule_of};
+pub use parameter_spec::{ParameterApplyTiming, ParameterSpec};
 pub use password_verifier::PasswordVerifier;
 pub use preload_libraries::{LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, PreloadLibrary};
 pub use substitution_notices::{lacks_modules, version_notice};

@@ -8,7 +8,7 @@ pub struct ParameterSpec {
     /// The engine parameter's name, as in `work_mem`.
     pub name: String,
     /// When a change of the parameter takes effect.
-    pub context: ParameterApplyContext,
+    pub context: ParameterApplyTiming,
     /// `bool`, `integer`, `real`, `string`, `enum`, or `words` for several words with commas between them.
     pub data_type: String,
     /// The minimum and maximum of a numeric engine parameter, in the parameter's own unit.
@@ -23,7 +23,7 @@ pub struct ParameterSpec {
 
 /// When a change of a parameter takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ParameterApplyContext {
+pub enum ParameterApplyTiming {
     /// The parameter cannot be modified: it was fixed when the engine was built, or when its data was initialized.
     Internal,
     /// A change of the parameter takes effect at the engine's next start. AWS calls it `static`.

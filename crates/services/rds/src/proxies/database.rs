@@ -5,7 +5,7 @@ use quorate_control::{CatalogError, StoredRecord, View};
 
 use super::drain::reader_id;
 use crate::clusters::model::Cluster;
-use crate::clusters::transitions::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
+use crate::clusters::record_changes::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
 use crate::model::{
     DesiredInstanceState, Instance, QueuedInstanceOperation, id_of_cluster, reported_name,
 };

@@ -28,7 +28,7 @@ const EXPIRY_MS: u64 = RENEW_MS + 2_000;
 
 /// A planned failover or reboot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PlannedInterruption {
+pub struct PlannedFailoverOrReboot {
     /// The resource id of an instance or a cluster.
     pub database: String,
     /// The database's epoch before the planned failover or reboot.
@@ -45,7 +45,7 @@ pub struct PlannedInterruption {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProxyDrainRequest {
     /// The planned failover or reboot.
-    pub interruption: PlannedInterruption,
+    pub interruption: PlannedFailoverOrReboot,
     /// When the drain was requested.
     pub since: UnixMillis,
 }
@@ -68,16 +68,16 @@ pub(super) fn reader_id(resource_id: &str, node: &NodeId) -> String {
     format!("{resource_id}:{node}")
 }
 
-impl PlannedInterruption {
+impl PlannedFailoverOrReboot {
     /// A failover of an instance or a Multi-AZ DB cluster, whose readers then follow another writer.
-    pub(crate) fn failover(instance: &Instance) -> PlannedInterruption {
+    pub(crate) fn failover(instance: &Instance) -> PlannedFailoverOrReboot {
         let servers = instance
             .topology
             .members
             .values()
             .filter_map(|member| member.address)
             .collect();
-        PlannedInterruption {
+        PlannedFailoverOrReboot {
             database: instance.resource_id.clone(),
             epoch: instance.topology.epoch,
             servers,
@@ -86,31 +86,31 @@ impl PlannedInterruption {
     }
 
     /// The interruption that a reboot of this instance's primary causes for DB proxies.
-    pub fn reboot(instance: &Instance) -> PlannedInterruption {
+    pub fn reboot(instance: &Instance) -> PlannedFailoverOrReboot {
         let servers = Vec::from_iter(
             instance
                 .topology
                 .primary_member()
                 .and_then(|member| member.address),
         );
-        PlannedInterruption {
+        PlannedFailoverOrReboot {
             servers,
             reboot_of: Some(instance.resource_id.clone()),
-            ..PlannedInterruption::failover(instance)
+            ..PlannedFailoverOrReboot::failover(instance)
         }
     }
 
     /// The interruption that restarting the reader on this node causes for DB proxies; none unless it serves a Multi-AZ DB cluster.
     /// The reader's agent ends the drain with `finish`.
-    pub fn reader(instance: &Instance, node: &NodeId) -> Option<PlannedInterruption> {
+    pub fn reader(instance: &Instance, node: &NodeId) -> Option<PlannedFailoverOrReboot> {
         let member = instance
             .cluster
             .as_ref()
             .and(instance.topology.members.get(node))?;
-        Some(PlannedInterruption {
+        Some(PlannedFailoverOrReboot {
             servers: vec![member.address?],
             reboot_of: Some(reader_id(&instance.resource_id, node)),
-            ..PlannedInterruption::failover(instance)
+            ..PlannedFailoverOrReboot::failover(instance)
         })
     }
 
@@ -118,12 +118,12 @@ impl PlannedInterruption {
     pub fn of_members<'a>(
         cluster: &Cluster,
         members: impl IntoIterator<Item = &'a ClusterMember>,
-    ) -> PlannedInterruption {
+    ) -> PlannedFailoverOrReboot {
         let servers = members
             .into_iter()
             .filter_map(|member| member.address)
             .collect();
-        PlannedInterruption {
+        PlannedFailoverOrReboot {
             database: cluster.resource_id.clone(),
             epoch: cluster.epoch,
             servers,
@@ -137,10 +137,10 @@ impl PlannedInterruption {
         cluster: &Cluster,
         member: &ClusterMember,
         node: &NodeId,
-    ) -> PlannedInterruption {
-        PlannedInterruption {
+    ) -> PlannedFailoverOrReboot {
+        PlannedFailoverOrReboot {
             reboot_of: Some(reader_id(&member.resource_id, node)),
-            ..PlannedInterruption::of_members(cluster, [member])
+            ..PlannedFailoverOrReboot::of_members(cluster, [member])
         }
     }
 
@@ -219,7 +219,7 @@ impl PlannedInterruption {
 impl ProxyDrainRequest {
     /// Whether this drain still keeps DB proxies from starting transactions on the affected servers.
     pub fn is_in_force(&self, database: &ProxyTargetDatabase, now: UnixMillis) -> bool {
-        let PlannedInterruption {
+        let PlannedFailoverOrReboot {
             database: id,
             epoch,
             reboot_of,

@@ -8,7 +8,7 @@ mod gateway_report;
 mod proxy;
 
 pub use database::{ProxyTargetDatabase, ProxyTargetInstance};
-pub use drain::{PlannedInterruption, ProxyDrainRequest, ProxyDrainStatus};
+pub use drain::{PlannedFailoverOrReboot, ProxyDrainRequest, ProxyDrainStatus};
 pub use gateway_report::{GatewayProxyReport, ProxyTargetHealth};
 pub use proxy::{
     Proxy, ProxyAuth, ProxyEndpoint, ProxyEngineFamily, ProxyNetworkSettings, ProxyTargetGroup,

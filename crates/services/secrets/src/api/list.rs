@@ -3,7 +3,7 @@
 use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position};
 use serde_json::{Value, json};
 
-use quorate_wire::client::{text, texts};
+use quorate_wire::in_process_client::{text, texts};
 
 use super::UserSecret;
 use super::service::SecretsRequest;

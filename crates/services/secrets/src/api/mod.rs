@@ -2,9 +2,9 @@
 
 mod errors;
 mod list;
-mod managed;
 mod model;
 mod permissions;
+mod rds_master_secrets;
 mod service;
 mod user_secrets;
 

@@ -8,8 +8,8 @@ use quorate_wire::model::OperationEnum;
 use serde_json::{Value, json};
 
 use quorate_kms::CallingService;
-use quorate_wire::call_permissions::{ExplicitAllowRequirement, RequiredPermission};
-use quorate_wire::client::text;
+use quorate_wire::call_permissions::{CallerAllowRequirement, RequiredPermission};
+use quorate_wire::in_process_client::text;
 
 use super::service::{CURRENT, SecretsRequest};
 use crate::api::model::Op;
@@ -79,7 +79,7 @@ impl SecretsRequest<'_> {
             && self.input.kms_key_id.get().is_none()
         {
             for need in present.iter_mut().filter(|it| it.action == "kms:Decrypt") {
-                need.demand = ExplicitAllowRequirement::NoDeny;
+                need.demand = CallerAllowRequirement::NoDeny;
             }
         }
         Ok([

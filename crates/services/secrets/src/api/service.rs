@@ -12,7 +12,7 @@ use quorate_wire::framework::{
 
 use quorate_base::RegionName;
 use quorate_control::{Catalog, retry};
-use quorate_wire::service::{AuthenticatedApiCall, CallHandlingSide};
+use quorate_wire::service::{AuthenticatedApiCall, LocalOrUpstreamHandling};
 
 use super::UserSecret;
 use crate::api::model::{Input, Op};
@@ -116,7 +116,7 @@ impl FrameworkServiceSpec for SecretsService {
     type Op = Op;
     type Input = Input;
 
-    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> CallHandlingSide {
+    fn route(&self, parsed: &ParsedOperationCall<'_, Self>) -> LocalOrUpstreamHandling {
         let input = &parsed.input;
         let name = input.secret_id.text().and_then(|id| id.rsplit(':').next());
         // Secrets created here before Secrets Manager was forwarded to another endpoint are still served here.
@@ -125,14 +125,14 @@ impl FrameworkServiceSpec for SecretsService {
             Ok(Some(_))
         );
         if is_own || name.is_some_and(|name| name.starts_with("rds!")) {
-            CallHandlingSide::Here
+            LocalOrUpstreamHandling::Here
         } else if parsed.operation == Op::ListSecrets
             && input.next_token.get().is_none()
             && input.filters.items().is_empty()
         {
-            CallHandlingSide::Both("SecretList")
+            LocalOrUpstreamHandling::Both("SecretList")
         } else {
-            CallHandlingSide::There
+            LocalOrUpstreamHandling::There
         }
     }
 

@@ -136,7 +136,7 @@ fn everything_else_is_a_scan() {
     );
 }
 
-fn named(condition: &str, naming: AllowedKeyOperators) -> Option<SingleItemTarget> {
+fn named(condition: &str, naming: SingleItemKeyOperators) -> Option<SingleItemTarget> {
     let condition = select(&format!("SELECT * FROM t WHERE {condition}")).condition;
     named_item(&condition, ["pk", "sk"], naming)
 }
@@ -145,7 +145,7 @@ fn named(condition: &str, naming: AllowedKeyOperators) -> Option<SingleItemTarge
 fn one_item_is_named_by_all_of_its_key() {
     let found = named(
         "(pk = 1 AND sk = 2) AND a = 3 AND pk = 1",
-        AllowedKeyOperators::Equality,
+        SingleItemKeyOperators::Equality,
     )
     .unwrap();
     assert_eq!(found.key, item([("pk", n("1")), ("sk", n("2"))]));
@@ -153,7 +153,7 @@ fn one_item_is_named_by_all_of_its_key() {
     assert!(found.doubtful.is_empty());
     let twice = named(
         "pk = 1 AND sk = 2 AND pk = 3",
-        AllowedKeyOperators::Equality,
+        SingleItemKeyOperators::Equality,
     )
     .unwrap();
     assert_eq!(twice.doubtful, ["pk"]);
@@ -165,15 +165,15 @@ fn one_item_is_named_by_all_of_its_key() {
         "pk IN [1] AND sk = 2",
     ] {
         assert_eq!(
-            named(condition, AllowedKeyOperators::Equality),
+            named(condition, SingleItemKeyOperators::Equality),
             None,
             "{condition}"
         );
     }
-    let listed = named("pk IN [1] AND sk IN [2]", AllowedKeyOperators::OneValue).unwrap();
+    let listed = named("pk IN [1] AND sk IN [2]", SingleItemKeyOperators::OneValue).unwrap();
     assert!(listed.rest.is_empty());
     assert_eq!(
-        named("pk IN [1, 2] AND sk = 2", AllowedKeyOperators::OneValue),
+        named("pk IN [1, 2] AND sk = 2", SingleItemKeyOperators::OneValue),
         None
     );
 }
@@ -181,9 +181,12 @@ fn one_item_is_named_by_all_of_its_key() {
 #[test]
 fn a_condition_is_joined_with_the_items_presence() {
     let present = item([("pk", n("1")), ("a", n("3"))]);
-    let rest = named("pk = 1 AND sk = 2 AND a = 3", AllowedKeyOperators::Equality)
-        .unwrap()
-        .rest;
+    let rest = named(
+        "pk = 1 AND sk = 2 AND a = 3",
+        SingleItemKeyOperators::Equality,
+    )
+    .unwrap()
+    .rest;
     assert!(rest.clone().and_exists("pk").eval(Some(&present)));
     assert!(!rest.clone().and_exists("pk").eval(None));
     assert!(rest.clone().or_missing("pk").eval(None));

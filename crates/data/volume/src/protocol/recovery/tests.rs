@@ -24,11 +24,11 @@ fn talk(opening: &mut VolumeRecovery, segments: &mut [SegmentStateMachine], copi
             }
             let segment = &mut segments[copy as usize];
             match wanted {
-                RecoveryRequest::Seal(epochs) => {
+                SegmentRecoveryRequest::Seal(epochs) => {
                     let (sealed, _) = segment.seal(epochs).unwrap();
                     opening.sealed(index, copy, sealed);
                 }
-                RecoveryRequest::Adopt(adopt) => {
+                SegmentRecoveryRequest::Adopt(adopt) => {
                     segment.adopt(&adopt).unwrap();
                     opening.adopted(index, copy, segment.scl());
                 }
@@ -143,14 +143,14 @@ fn a_recovery_that_died_half_way_is_overruled() {
     let mut second = VolumeRecovery::begin(VolumeEpoch(2), GroupSizes::even(100), group());
     let sealing = second.wanted();
     for (index, copy, wanted) in sealing.into_iter().filter(|(_, copy, _)| *copy > 0) {
-        let RecoveryRequest::Seal(epochs) = wanted else {
+        let SegmentRecoveryRequest::Seal(epochs) = wanted else {
             unreachable!()
         };
         let sealed = segments[copy as usize].seal(epochs).unwrap().0;
         second.sealed(index, copy, sealed);
     }
     let adopting = second.wanted().into_iter().find(|(_, copy, _)| *copy == 5);
-    let Some((_, _, RecoveryRequest::Adopt(adopt))) = adopting else {
+    let Some((_, _, SegmentRecoveryRequest::Adopt(adopt))) = adopting else {
         unreachable!()
     };
     segments[5].adopt(&adopt).unwrap();

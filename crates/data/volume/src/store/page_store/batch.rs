@@ -5,7 +5,7 @@ use std::sync::PoisonError;
 
 use fjall::OwnedWriteBatch;
 
-use super::files::{PageFileAppender, PageToAppend};
+use super::files::{NewPageFileEntry, PageFileAppender};
 use super::index::PageStore;
 use super::index_rows::{
     FILE_USAGE, PageIndexValue, PageVersionKey, checksummed_address, checksummed_value,
@@ -18,7 +18,7 @@ pub(in crate::store) struct PageStoreBatch {
     /// The index rows other than page versions.
     pub(super) rows: OwnedWriteBatch,
     /// The page versions to write; `None` removes a version.
-    pub(super) versions: BTreeMap<PageVersionKey, Option<PageToAppend>>,
+    pub(super) versions: BTreeMap<PageVersionKey, Option<NewPageFileEntry>>,
 }
 
 impl PageStoreBatch {

@@ -27,13 +27,13 @@ const ENTRY_HEADER_BYTES: usize = size_of::<PageVersionKey>() + size_of::<u32>()
 const SUFFIX: &str = ".pages";
 
 /// A page to be appended to a page file. A relocated page keeps its checksum, so corruption stays detectable.
-pub(super) struct PageToAppend {
+pub(super) struct NewPageFileEntry {
     pub(super) bytes: Bytes,
     pub(super) plain_bytes: usize,
     pub(super) moved_from: Option<PageFileAddress>,
 }
 
-impl PageToAppend {
+impl NewPageFileEntry {
     /// Appends the encrypted page to `out`, and returns the checksum to store in its index row.
     fn put(&self, out: &mut Vec<u8>, key: &PageVersionKey, cipher: &Cipher) -> u64 {
         if let Some(old) = self.moved_from.filter(|old| old.is_encrypted) {
@@ -54,9 +54,9 @@ impl PageToAppend {
     }
 }
 
-impl From<Lz4Bytes> for PageToAppend {
-    fn from(page: Lz4Bytes) -> PageToAppend {
-        PageToAppend {
+impl From<Lz4Bytes> for NewPageFileEntry {
+    fn from(page: Lz4Bytes) -> NewPageFileEntry {
+        NewPageFileEntry {
             plain_bytes: page.plain_bytes(),
             moved_from: None,
             bytes: page.0,
@@ -235,7 +235,7 @@ impl PageFileAppender {
     /// Writes and syncs pages, and returns their addresses in the same order.
     pub(super) fn append(
         &mut self,
-        pages: &[(PageVersionKey, PageToAppend)],
+        pages: &[(PageVersionKey, NewPageFileEntry)],
     ) -> io::Result<Vec<PageFileAddress>> {
         if pages.is_empty() {
             return Ok(Vec::new());

@@ -5,7 +5,7 @@
 use std::ops::Bound;
 use std::sync::PoisonError;
 
-use super::files::{PageFileAppender, PageFileUsage, PageToAppend};
+use super::files::{NewPageFileEntry, PageFileAppender, PageFileUsage};
 use super::index::PageStore;
 use super::index_rows::{
     MIGRATED, PageIndexValue, PageVersionKey, SUPERSEDED, VERSION, checksummed_value, read_version,
@@ -109,7 +109,7 @@ impl PageStore {
                     self.version(*key)?.map(|version| version.stored)
                     && (at.file, at.offset, at.stored_bytes) == (file, *offset, bytes.len())
                 {
-                    let page = PageToAppend {
+                    let page = NewPageFileEntry {
                         bytes: bytes.clone(),
                         plain_bytes: at.plain_bytes,
                         moved_from: Some(at),

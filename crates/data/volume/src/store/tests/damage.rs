@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::super::log_files::LogFiles;
 use super::super::open::read_log;
 use super::super::{
-    SegmentDamage, SegmentStore, SegmentStoreError, SegmentStoreOptions, durable_end, scrub_log,
+    SegmentDataLoss, SegmentStore, SegmentStoreError, SegmentStoreOptions, durable_end, scrub_log,
 };
 use super::fixture::*;
 use crate::protocol::{Lsn, PageId};
@@ -123,7 +123,7 @@ fn goes_on_where_it_was_cut(fixture: &StoreFixture, torn: &[u8], wanted: [u64; 2
 }
 
 /// The data that a reopened store has of one segment: its records' LSNs, its protocol state, and any detected corruption.
-type ReopenedSegmentData = (Vec<u64>, Option<Bytes>, Option<SegmentDamage>);
+type ReopenedSegmentData = (Vec<u64>, Option<Bytes>, Option<SegmentDataLoss>);
 
 /// Flips a bit in the log, opens the store three times, and returns the segments' state from each opening.
 fn after_a_flip(fixture: &StoreFixture, at: usize) -> Vec<Vec<ReopenedSegmentData>> {
@@ -149,7 +149,7 @@ fn a_damaged_record_cuts_its_own_segment() {
     let fixture = three_batches();
     let file = fs::read(log_files(fixture.folder.path()).pop().unwrap()).unwrap();
     for reported in after_a_flip(&fixture, place(&file, "r0-2")) {
-        let damage = SegmentDamage {
+        let damage = SegmentDataLoss {
             intact_to: Lsn(1),
             discards_lost: false,
             state_lost: false,
@@ -165,7 +165,7 @@ fn a_damaged_state_is_reported() {
     let fixture = three_batches();
     let file = fs::read(log_files(fixture.folder.path()).pop().unwrap()).unwrap();
     for reported in after_a_flip(&fixture, place(&file, "state-1")) {
-        let damage = SegmentDamage {
+        let damage = SegmentDataLoss {
             intact_to: Lsn(0),
             discards_lost: true,
             state_lost: true,

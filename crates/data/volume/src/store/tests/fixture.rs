@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::protocol::{
-    ChangedByteRange, GroupIndex, Lsn, PageChange, PageId, RecordLogPosition, RedoRecord,
-    SegmentId, VolumeEpoch, VolumeId,
+    ChangedByteRange, GroupIndex, Lsn, PageChange, PageId, RedoRecord, RedoRecordHeader, SegmentId,
+    VolumeEpoch, VolumeId,
 };
 
 use super::super::{
@@ -159,7 +159,7 @@ pub(super) fn record_of_epoch(
     StoreLogEntry::Record {
         segment: segment(copy),
         record: RedoRecord {
-            header: RecordLogPosition {
+            header: RedoRecordHeader {
                 lsn: Lsn(lsn),
                 previous: Lsn(lsn - 1),
                 epoch: VolumeEpoch(epoch),

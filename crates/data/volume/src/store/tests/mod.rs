@@ -1,13 +1,13 @@
 //! Tests of the segment store as a whole.
 
 mod appends;
+mod background_throttle;
+mod cow_clones;
 mod damage;
 mod fixture;
-mod layers;
+mod log_trimming;
 mod model;
 mod opened;
 mod pages;
 mod rebuild_and_scrub;
 mod space_reclamation;
-mod throttle;
-mod truncation;

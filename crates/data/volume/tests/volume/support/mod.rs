@@ -13,12 +13,12 @@ use quorate_base::{NodeId, RegionName};
 use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
 use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
 use quorate_volume::protocol::{GroupIndex, GroupMembership, SegmentId, VolumeEpoch, VolumeId};
-use quorate_volume::redo::RedoSource;
+use quorate_volume::redo_backup::SegmentRedoReader;
 use quorate_volume::store::SegmentStoreOptions;
 use quorate_volume::{
-    CloneOrigin, GroupLayout, PageIoError, SegmentHost, SegmentInitMode, SegmentNodeAddress,
-    SegmentStatus, VolumeLayout, VolumeOpenError, VolumeOpenOptions, VolumeReadView,
-    WritableVolume,
+    CloneOrigin, PageIoError, ProtectionGroupSegments, SegmentHost, SegmentInitMode,
+    SegmentNodeAddress, SegmentStatus, VolumeLayout, VolumeOpenError, VolumeOpenOptions,
+    VolumeReadView, WritableVolume,
 };
 use tokio::runtime::Runtime;
 
@@ -34,16 +34,16 @@ struct TestNode {
     folder: tempfile::TempDir,
     identity: ProcessIdentity,
     address: SocketAddr,
-    running: Option<NodeRuntime>,
+    running: Option<CrashableTestRuntime>,
 }
 
 /// A node's own runtime. Dropping it simulates a crash, which ends its connections and pending replies.
-struct NodeRuntime {
+struct CrashableTestRuntime {
     host: Option<Arc<SegmentHost>>,
     runtime: Option<Runtime>,
 }
 
-impl Drop for NodeRuntime {
+impl Drop for CrashableTestRuntime {
     fn drop(&mut self) {
         self.host = None;
         let runtime = self.runtime.take().unwrap();
@@ -159,7 +159,7 @@ impl TestRegion {
             };
             (copy, place)
         });
-        let group = GroupLayout {
+        let group = ProtectionGroupSegments {
             membership: GroupMembership::first(),
             places: places.collect(),
         };
@@ -189,7 +189,7 @@ impl TestRegion {
         runtime.spawn(server.serve(router));
         runtime.spawn(host.clone().run_gossip());
         runtime.spawn(host.clone().run_upkeep());
-        node.running = Some(NodeRuntime {
+        node.running = Some(CrashableTestRuntime {
             host: Some(host),
             runtime: Some(runtime),
         });
@@ -331,10 +331,10 @@ impl TestRegion {
     }
 
     /// Creates a reader of the test volume's redo log, in zone b.
-    pub(crate) fn redo(&self, id: u64) -> RedoSource {
+    pub(crate) fn redo(&self, id: u64) -> SegmentRedoReader {
         let caller = self.caller.clone();
         let layout = self.layout.clone();
-        RedoSource::new(caller, layout, self.id('b'), id)
+        SegmentRedoReader::new(caller, layout, self.id('b'), id)
     }
 
     /// A read view built from the records of the surviving segments, without a writer.

@@ -5,7 +5,7 @@ use super::*;
 #[tokio::test]
 async fn connections_beyond_the_bound_are_closed() {
     let world = world(|c| c.connections_max = 1, None);
-    let (port, database) = world.endpoint(EndpointProtocol::Opaque).await;
+    let (port, database) = world.endpoint(RelayedProtocol::Opaque).await;
     let _first = client(port).await;
     let _server = accepted(&database).await;
     assert!(ended(&mut client(port).await).await);
@@ -15,7 +15,7 @@ async fn connections_beyond_the_bound_are_closed() {
 #[tokio::test]
 async fn one_endpoint_leaves_connections_to_the_others() {
     let world = world(|c| c.files_max = 18, None);
-    let (port, _database) = world.endpoint(EndpointProtocol::Opaque).await;
+    let (port, _database) = world.endpoint(RelayedProtocol::Opaque).await;
     let mut held = Vec::new();
     for _ in 0..12 {
         held.push(client(port).await);
@@ -29,7 +29,7 @@ async fn one_endpoint_leaves_connections_to_the_others() {
 #[tokio::test]
 async fn a_client_of_postgresql_that_says_nothing_is_let_go() {
     let world = world(|c| c.first_byte_ms = 50, None);
-    let (port, _database) = world.endpoint(EndpointProtocol::Postgres).await;
+    let (port, _database) = world.endpoint(RelayedProtocol::Postgres).await;
     assert!(ended(&mut client(port).await).await);
     assert_eq!(world.relay.stats().wait_timeouts, 1);
 }
@@ -37,7 +37,7 @@ async fn a_client_of_postgresql_that_says_nothing_is_let_go() {
 #[tokio::test]
 async fn a_client_over_the_limit_gets_its_engines_error() {
     let world = world(|c| c.connections_max = 1, None);
-    let (port, _database) = world.endpoint(EndpointProtocol::Postgres).await;
+    let (port, _database) = world.endpoint(RelayedProtocol::Postgres).await;
     let _held = client(port).await;
     let mut refused = client(port).await;
     let mut said = Vec::new();

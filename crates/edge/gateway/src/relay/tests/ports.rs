@@ -39,7 +39,7 @@ async fn a_port_that_is_taken_is_free_at_another_address() {
         at: given[0],
         targets: vec![database.local_addr().unwrap()],
         epoch: Epoch(1),
-        protocol: EndpointProtocol::Opaque,
+        protocol: RelayedProtocol::Opaque,
         cluster: None,
         draining: Vec::new(),
         direct: false,

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use openraft::{EntryPayload, RaftLogId};
 
 use crate::host::config::{CACHED_BYTES_MAX, CACHED_ENTRIES_MAX};
-use crate::host::types::HostedLogEntry;
+use crate::host::openraft_type_config::HostedLogEntry;
 
 /// A cache of the newest Raft log entries, each with the sequence number of the disk write that persists it.
 #[derive(Default)]
@@ -105,7 +105,7 @@ impl LogEntryCache {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::types::{EntryCommands, LeaderId, LogId};
+    use crate::host::openraft_type_config::{EntryCommands, LeaderId, LogId};
 
     fn entry(index: u64) -> HostedLogEntry {
         HostedLogEntry {

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::host::types::GroupId;
+use crate::host::openraft_type_config::GroupId;
 
 /// Version of every value's encoding: postcard of openraft 0.9's types, and of `EntryCommands`.
 const FORMAT: u8 = 1;
@@ -41,7 +41,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 
 /// Why a value stored in the shared Raft log cannot be decoded.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum DecodeError {
+pub(crate) enum LogValueDecodeError {
     #[error("this build cannot read format {0:?}")]
     Format(Option<u8>),
     #[error("damaged value: {0}")]
@@ -49,17 +49,17 @@ pub(crate) enum DecodeError {
 }
 
 /// Deserializes a stored value.
-pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, LogValueDecodeError> {
     match bytes.split_first() {
         Some((&FORMAT, rest)) => Ok(postcard::from_bytes(rest)?),
-        other => Err(DecodeError::Format(other.map(|(first, _)| *first))),
+        other => Err(LogValueDecodeError::Format(other.map(|(first, _)| *first))),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::types::{EntryCommands, HostedLogEntry, LeaderId, LogId};
+    use crate::host::openraft_type_config::{EntryCommands, HostedLogEntry, LeaderId, LogId};
     use openraft::EntryPayload;
     use proptest::prelude::*;
 
@@ -89,9 +89,12 @@ mod tests {
         bytes[0] = 9;
         assert!(matches!(
             decode::<u64>(&bytes),
-            Err(DecodeError::Format(Some(9)))
+            Err(LogValueDecodeError::Format(Some(9)))
         ));
-        assert!(matches!(decode::<u64>(&[]), Err(DecodeError::Format(None))));
+        assert!(matches!(
+            decode::<u64>(&[]),
+            Err(LogValueDecodeError::Format(None))
+        ));
     }
 
     /// The expected bytes are written by hand from the format's description, so that any change of the format fails this test.

@@ -10,7 +10,7 @@ use fjall::KeyspaceCreateOptions;
 use quorate_cipher::Cipher;
 use quorate_journal::encrypted::{self, EncryptedDatabase, EncryptedKeyspace};
 
-use crate::host::types::GroupId;
+use crate::host::openraft_type_config::GroupId;
 
 /// Memory that entries take before fjall writes them out as a table.
 const MEMTABLE_BYTES: u64 = 32 << 20;

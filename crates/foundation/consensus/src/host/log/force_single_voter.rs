@@ -10,10 +10,10 @@ use quorate_cipher::Cipher;
 
 use super::codec::{MetadataRowKind, decode, encode, entry_key, meta_key};
 use super::disk::{LogBackend, LogKeyspace};
-use crate::host::types::{GroupId, HostedLogEntry, LeaderId, LogId, Vote};
+use crate::host::openraft_type_config::{GroupId, HostedLogEntry, LeaderId, LogId, Vote};
 use crate::offline::{membership_of, unavailable};
-use crate::single_group::GroupError;
-use crate::single_group_types::VoterContact;
+use crate::single_group_types::VoterNodeAddress;
+use crate::single_group_voter::GroupError;
 
 /// Appends a membership with `own` as the only voter to each group of the host in `folder`. At its next start the host commits
 /// all that its log has. The caller must fence the other voters permanently. Blocks.
@@ -23,7 +23,7 @@ use crate::single_group_types::VoterContact;
 pub fn force_single_voter(
     folder: &Path,
     cipher: &Cipher,
-    own: &VoterContact,
+    own: &VoterNodeAddress,
 ) -> Result<(), GroupError> {
     append_memberships(folder, cipher, own).map_err(unavailable)
 }
@@ -31,7 +31,7 @@ pub fn force_single_voter(
 fn append_memberships(
     folder: &Path,
     cipher: &Cipher,
-    own: &VoterContact,
+    own: &VoterNodeAddress,
 ) -> Result<(), Box<dyn Error>> {
     let disk = LogBackend::open(&folder.join("log"), cipher)?;
     let keys = disk.meta_keys()?;

@@ -10,13 +10,15 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
 use super::cache::{LogEntryCache, size};
-use super::codec::{DecodeError, MetadataRowKind, decode, encode, entry_key, meta_key};
+use super::codec::{LogValueDecodeError, MetadataRowKind, decode, encode, entry_key, meta_key};
 use super::unsynced::UnsyncedEntries;
 use super::writer::{QueuedLogWrite, SharedLog};
 use crate::host::blocking;
 use crate::host::boot_clock::BootTime;
 use crate::host::lease::RaftLeaseState;
-use crate::host::types::{GroupId, HostedLogEntry, LogId, SnapshotMeta, StorageError, Vote};
+use crate::host::openraft_type_config::{
+    GroupId, HostedLogEntry, LogId, SnapshotMeta, StorageError, Vote,
+};
 use crate::single_group_types::VoterId;
 
 /// One Raft group's log entries, vote and lease state. Cheap to clone.
@@ -48,7 +50,7 @@ enum LogEntryReadError {
     #[error(transparent)]
     Disk(#[from] fjall::Error),
     #[error(transparent)]
-    Value(#[from] DecodeError),
+    Value(#[from] LogValueDecodeError),
 }
 
 fn failed(verb: ErrorVerb, e: &(dyn std::error::Error + 'static)) -> StorageError {

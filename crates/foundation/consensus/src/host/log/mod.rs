@@ -33,4 +33,4 @@ pub use force_single_voter::force_single_voter;
 pub(crate) use group_log::GroupLog;
 pub(crate) use writer::SharedLog;
 
-pub(crate) use codec::{DecodeError, decode, encode};
+pub(crate) use codec::{LogValueDecodeError, decode, encode};

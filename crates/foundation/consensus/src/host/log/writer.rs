@@ -15,8 +15,8 @@ use quorate_cipher::Cipher;
 use super::codec::{MetadataRowKind, encode, entry_key, meta_key};
 use super::disk::{LogBackend, LogKeyspace, LogWriteBatch, SimulatedLogDisk};
 use crate::host::faults::InjectedFaults;
+use crate::host::openraft_type_config::{GroupId, HostedLogEntry, Types};
 use crate::host::poison::PoisonFlag;
-use crate::host::types::{GroupId, HostedLogEntry, Types};
 
 /// Changes that go into one batch at most.
 const BATCH_CHANGES_MAX: usize = 4_096;

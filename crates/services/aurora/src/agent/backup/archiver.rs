@@ -18,13 +18,13 @@ use tokio::time::Instant;
 use quorate_archive::{Archive, ArchiveError};
 use quorate_base::UnixMillis;
 use quorate_control::next_tick;
-use quorate_rds::clusters::backup::is_archived_asleep;
+use quorate_rds::clusters::backup_roles::is_archived_asleep;
 use quorate_rds::clusters::model::{Cluster, ClusterContinuousBackup, VolumeCopyAttemptId};
-use quorate_rds::clusters::transitions::{self, ArchivedVolumeLogFile};
+use quorate_rds::clusters::record_changes::{self, ArchivedVolumeLogFile};
 use quorate_volume::VolumeLayout;
 use quorate_volume::protocol::{Lsn, VolumeId};
-use quorate_volume::redo::{
-    LsnTimestamp, RedoFileEntry, RedoFileHeader, RedoSource, RedoSourceError,
+use quorate_volume::redo_backup::{
+    ArchivedRedoFileHeader, LsnTimestamp, RedoFileEntry, RedoSourceError, SegmentRedoReader,
 };
 
 use crate::agent::backup::spool::{ClosedSpoolFile, LogUploadSpool};
@@ -47,7 +47,7 @@ struct VolumeLogArchiver<'a> {
     resource_id: &'a str,
     run: VolumeCopyAttemptId,
     layout: VolumeLayout,
-    source: RedoSource,
+    source: SegmentRedoReader,
     spool: LogUploadSpool,
     /// The LSN up to which the volume's log is archived.
     stored: Lsn,
@@ -103,7 +103,7 @@ impl<'a> VolumeLogArchiver<'a> {
         let layout = layout.ok_or(VolumeCopyError::Late("the volume is not placed"))?;
         let own = host.base.config.node.clone();
         let id = rand::rng().random();
-        let source = RedoSource::new(host.caller.clone(), layout.clone(), own, id);
+        let source = SegmentRedoReader::new(host.caller.clone(), layout.clone(), own, id);
         let backup = host
             .base
             .catalog
@@ -118,7 +118,7 @@ impl<'a> VolumeLogArchiver<'a> {
             // known yet.
             None => (source.complete().await?.vdl, UnixMillis(0)),
         };
-        let header = RedoFileHeader {
+        let header = ArchivedRedoFileHeader {
             compresses: layout.compresses(),
             volume,
             page_bytes: layout.page_bytes,
@@ -165,7 +165,7 @@ impl<'a> VolumeLogArchiver<'a> {
         let file = self.describe(&first);
         self.store_file(&file, &first).await?;
         let run = self.run;
-        self.update_record(|backup| transitions::log_begun(backup, run, &file, now))
+        self.update_record(|backup| record_changes::log_begun(backup, run, &file, now))
             .await
     }
 
@@ -285,7 +285,7 @@ impl<'a> VolumeLogArchiver<'a> {
             let run = self.run;
             let until = self.until;
             let file = ArchivedVolumeLogFile { until, ..file };
-            self.update_record(|backup| transitions::log_archived(backup, run, &file))
+            self.update_record(|backup| record_changes::log_archived(backup, run, &file))
                 .await?;
             self.stored = file.end;
             self.spool.waiting.pop_front();
@@ -294,7 +294,7 @@ impl<'a> VolumeLogArchiver<'a> {
             self.advance_restorable_time(self.stored);
             let run = self.run;
             let until = self.until;
-            self.update_record(|backup| transitions::log_idle(backup, run, until))
+            self.update_record(|backup| record_changes::log_idle(backup, run, until))
                 .await?;
         }
         Ok(())
@@ -349,7 +349,7 @@ impl<'a> VolumeLogArchiver<'a> {
         let why = why.unwrap_or_default();
         self.source.release_hold().await;
         let run = self.run;
-        self.update_record(|backup| transitions::log_ended(backup, run, &why))
+        self.update_record(|backup| record_changes::log_ended(backup, run, &why))
             .await
     }
 }

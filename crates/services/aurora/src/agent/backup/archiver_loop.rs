@@ -11,7 +11,7 @@ use quorate_control::{CatalogError, Txn, key_of, next_tick};
 use quorate_rds::clusters::model::{
     ClusterContinuousBackup, VolumeCopyAttempt, VolumeCopyAttemptId,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 
 use crate::agent::backup::archiver::archive_log;
 use crate::agent::dependencies::AuroraAgentContext;
@@ -110,7 +110,7 @@ async fn end(host: Arc<AuroraAgentContext>, resource_id: String, number: u32, wh
         run: host.run,
     };
     let failed = |attempt: &VolumeCopyAttempt| {
-        transitions::attempt_failed(attempt, run, why, UnixMillis::now())
+        record_changes::attempt_failed(attempt, run, why, UnixMillis::now())
     };
     host.change_archiver(&resource_id, failed).await;
 }
@@ -126,7 +126,7 @@ impl AuroraAgentContext {
             let node = &self.base.config.node;
             let changed = self
                 .change_backup(resource_id, |backup| {
-                    transitions::archiver_attempt(backup, node, &change)
+                    record_changes::archiver_attempt(backup, node, &change)
                 })
                 .await;
             match changed {

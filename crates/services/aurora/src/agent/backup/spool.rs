@@ -8,7 +8,9 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_cipher::ScratchFile;
 use quorate_volume::protocol::Lsn;
-use quorate_volume::redo::{LsnTimestamp, RedoFileEntry, RedoFileHeader, RedoFileWriter};
+use quorate_volume::redo_backup::{
+    ArchivedRedoFileHeader, ArchivedRedoFileWriter, LsnTimestamp, RedoFileEntry,
+};
 use tokio::time::Instant;
 
 use crate::agent::volume_copy::VolumeCopyError;
@@ -31,7 +33,7 @@ pub(super) struct ClosedSpoolFile {
 }
 
 struct OpenSpoolFile {
-    writer: RedoFileWriter<BufWriter<ScratchFile>>,
+    writer: ArchivedRedoFileWriter<BufWriter<ScratchFile>>,
     number: u64,
     after: Lsn,
     since: Instant,
@@ -41,7 +43,7 @@ struct OpenSpoolFile {
 pub(super) struct LogUploadSpool {
     place: PathBuf,
     /// The header of the next log file that the spool begins.
-    header: RedoFileHeader,
+    header: ArchivedRedoFileHeader,
     /// The number, from 0, of the archive folder that the next log file goes into.
     folder: u32,
     open: Option<OpenSpoolFile>,
@@ -52,7 +54,7 @@ pub(super) struct LogUploadSpool {
 
 impl LogUploadSpool {
     /// Creates a spool whose files continue from the header's LSN and file number.
-    pub(super) fn new(place: &Path, header: RedoFileHeader) -> LogUploadSpool {
+    pub(super) fn new(place: &Path, header: ArchivedRedoFileHeader) -> LogUploadSpool {
         LogUploadSpool {
             place: place.to_owned(),
             header,
@@ -81,7 +83,7 @@ impl LogUploadSpool {
                 None => {
                     let file = BufWriter::with_capacity(1 << 16, ScratchFile::new_in(&self.place)?);
                     self.open.insert(OpenSpoolFile {
-                        writer: RedoFileWriter::new(file, &self.header)?,
+                        writer: ArchivedRedoFileWriter::new(file, &self.header)?,
                         number: self.header.number,
                         after: self.header.after,
                         since: Instant::now(),
@@ -153,7 +155,7 @@ mod tests {
     use super::*;
 
     fn spool(place: &Path) -> LogUploadSpool {
-        let header = RedoFileHeader {
+        let header = ArchivedRedoFileHeader {
             compresses: true,
             volume: VolumeId("cluster-TEST".into()),
             page_bytes: 8_192,

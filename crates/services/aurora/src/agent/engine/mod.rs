@@ -8,9 +8,10 @@ mod server;
 mod sql_functions;
 
 pub(super) use server::{
-    EngineRole, EngineShutdownMode, PhysicalReplicationServer, ReaderReplicationStatus,
+    EngineRole, EngineShutdownMode, PhysicallyReplicatedServer, ReaderReplicationStatus,
     RunningEngine, ServerProcessHandle,
 };
 use server::{
-    EngineStartOptions, MemberEngineLauncher, ReaderNeedingReplacement, RunningMemberServer, limits,
+    EngineStartOptions, OfflineMemberOperations, ReplaceOnlyReaderEngine, RunningMemberServer,
+    limits,
 };

@@ -13,11 +13,11 @@ use quorate_base::BoxedFuture;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 use quorate_mysql::{
     ApplierBlockers, AuroraDriverInfo, Flavour, FollowerSourceSettings, FollowerStatus,
-    MysqlConfig, MysqlEnvironment, MysqlInitialAccounts, MysqlPaths, MysqlRole, MysqlServer,
-    MysqlUpgrade, MysqlUpgradeTool, PasswordHash, REPLICATION_USER, RunningMysql, SemiSyncRole,
-    admin_password, bootstrap, follow, has_logged_unrepeatable, install_in_place, keep_applying,
-    keep_configuration, keep_external_source, keep_logs, reset_replication, run_migrations,
-    server_id,
+    MysqlConfig, MysqlEnvironment, MysqlInitialAccounts, MysqlMajorUpgradeJob, MysqlPaths,
+    MysqlRole, MysqlServer, MysqlUpgrade, PasswordHash, REPLICATION_USER, RunningMysql,
+    SemiSyncRole, admin_password, bootstrap, follow, has_logged_unrepeatable, install_in_place,
+    keep_applying, keep_configuration, keep_external_source, keep_logs, reset_replication,
+    run_migrations, server_id,
 };
 use quorate_mysql::{LOWER_CASE, apply_rest, note_disabled_events, record_table_case};
 use quorate_rds::clusters::member_parameters::AuroraEngineParameters;
@@ -28,12 +28,12 @@ use quorate_region::EngineCertificateIssuer;
 use tokio::time::Instant;
 
 use super::{
-    EngineRole, EngineStartOptions, MemberEngineLauncher, ReaderNeedingReplacement,
-    ReaderReplicationStatus, RunningMemberServer, ServerProcessHandle, limits,
+    EngineRole, EngineStartOptions, OfflineMemberOperations, ReaderReplicationStatus,
+    ReplaceOnlyReaderEngine, RunningMemberServer, ServerProcessHandle, limits,
 };
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::member_state::LocalMemberState;
-use crate::agent::reader_lags::ReaderLags;
+use crate::agent::reader_lag_cache::ReaderLags;
 
 /// The timeout for applying the relay log in a promotion. A promotion that needs longer continues in the next step.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -41,13 +41,13 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// A running server and its replication state.
 pub(in crate::agent) struct MysqlMemberServer {
     pub(in crate::agent) running: Arc<RunningMysql>,
-    followed: Mutex<MysqlReplicationState>,
+    followed: Mutex<MysqlReaderProgress>,
     lags: tokio::sync::Mutex<ReaderLags>,
     blockers: tokio::sync::Mutex<ApplierBlockers>,
 }
 
 #[derive(Default)]
-struct MysqlReplicationState {
+struct MysqlReaderProgress {
     /// The writer that this server was configured to replicate from.
     source: Option<SocketAddr>,
     /// When this server was last seen to have applied all that it had received.
@@ -57,7 +57,7 @@ struct MysqlReplicationState {
 pub(super) struct MysqlEngine;
 
 #[async_trait]
-impl MemberEngineLauncher for MysqlEngine {
+impl OfflineMemberOperations for MysqlEngine {
     fn shares_files(&self) -> bool {
         // MySQL's readers cannot share the writer's files: a reader that applies the binlog puts the same rows into different pages
         // than the writer.
@@ -195,7 +195,7 @@ impl RunningMemberServer for MysqlMemberServer {
     async fn promote_replica(&self) -> Result<(), EngineError> {
         apply_rest(&self.running, APPLY_TIMEOUT).await?;
         reset_replication(&self.running).await?;
-        *self.followed.lock().expect("no holder panics") = MysqlReplicationState::default();
+        *self.followed.lock().expect("no holder panics") = MysqlReaderProgress::default();
         self.running.make_writable().await
     }
 
@@ -231,7 +231,7 @@ impl RunningMemberServer for MysqlMemberServer {
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
         let listen = listen_address(&member.host.base, None)?;
-        Ok(Arc::new(MysqlUpgradeTool {
+        Ok(Arc::new(MysqlMajorUpgradeJob {
             tool: member.upgrade_target_mysql(assignment, wanted, listen, place)?,
             server: self.running.clone(),
         }))
@@ -239,7 +239,7 @@ impl RunningMemberServer for MysqlMemberServer {
 }
 
 #[async_trait]
-impl ReaderNeedingReplacement for MysqlMemberServer {
+impl ReplaceOnlyReaderEngine for MysqlMemberServer {
     async fn applied(&self) -> Result<String, EngineError> {
         self.running.applied_gtids().await
     }

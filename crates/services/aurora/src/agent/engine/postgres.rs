@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use quorate_base::BoxedFuture;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 use quorate_postgres::{
-    PostgresConfig, PostgresEnvironment, PostgresInitialRoles, PostgresServer, PostgresTools,
+    PostgresConfig, PostgresInitialRoles, PostgresNodeContext, PostgresServer, PostgresTools,
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, UpstreamSettings, bootstrap,
     log_since_checkpoint, raise_to, renew_roles, run_migrations, slots,
 };
@@ -22,7 +22,7 @@ use quorate_volume::FORMAT_2;
 
 use super::sql_functions::AURORA_FUNCTIONS;
 use super::{
-    EngineRole, EngineStartOptions, MemberEngineLauncher, PhysicalReplicationServer,
+    EngineRole, EngineStartOptions, OfflineMemberOperations, PhysicallyReplicatedServer,
     ReaderReplicationStatus, RunningMemberServer, ServerProcessHandle, limits,
 };
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
@@ -67,7 +67,7 @@ const DEFAULTS: [(&str, &str); 10] = [
 pub(super) struct PostgresEngine;
 
 #[async_trait]
-impl MemberEngineLauncher for PostgresEngine {
+impl OfflineMemberOperations for PostgresEngine {
     fn shares_files(&self) -> bool {
         true
     }
@@ -244,7 +244,7 @@ impl RunningMemberServer for RunningPostgres {
 }
 
 #[async_trait]
-impl PhysicalReplicationServer for RunningPostgres {
+impl PhysicallyReplicatedServer for RunningPostgres {
     async fn backlog(&self) -> Result<WalReplayBacklog, EngineError> {
         let admin = self.admin().await?;
         Ok(WalReplayBacklog {
@@ -300,7 +300,7 @@ impl LocalMemberState {
     async fn launch_postgres(
         &self,
         assignment: &MemberCatalogSnapshot,
-        host: PostgresEnvironment,
+        host: PostgresNodeContext,
         launch: EngineStartOptions,
     ) -> Result<Arc<RunningPostgres>, ReconcileError> {
         keep_temporary_files_local(self, assignment)?;
@@ -465,7 +465,7 @@ impl LocalMemberState {
     fn postgres(
         &self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<PostgresEnvironment, ReconcileError> {
+    ) -> Result<PostgresNodeContext, ReconcileError> {
         self.host
             .base
             .postgres(&assignment.cluster().settings.engine_version)

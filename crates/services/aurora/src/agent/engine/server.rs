@@ -20,7 +20,7 @@ use super::postgres::PostgresEngine;
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::checkpoints::CheckpointTask;
 use crate::agent::member_state::LocalMemberState;
-use crate::agent::mount_slot::MountSlot;
+use crate::agent::mount_locations::MountLocationIndex;
 use crate::decide::checkpoint::WalReplayBacklog;
 
 /// The running engine of a member.
@@ -47,14 +47,14 @@ pub(in crate::agent) struct ServerProcessHandle {
     /// The server's interface as a member of an Aurora cluster.
     pub(in crate::agent) cluster: Arc<dyn RunningMemberServer>,
     /// The operations of an engine whose readers share the writer's files.
-    pub(in crate::agent) sharing: Option<Arc<dyn PhysicalReplicationServer>>,
+    pub(in crate::agent) sharing: Option<Arc<dyn PhysicallyReplicatedServer>>,
     /// The operations of an engine whose readers do not share the writer's files.
-    pub(in crate::agent) replaceable: Option<Arc<dyn ReaderNeedingReplacement>>,
+    pub(in crate::agent) replaceable: Option<Arc<dyn ReplaceOnlyReaderEngine>>,
 }
 
 /// A running reader that cannot switch to a newer snapshot (view) of the volume in place. A second server must replace it.
 #[async_trait]
-pub(in crate::agent) trait ReaderNeedingReplacement: Send + Sync {
+pub(in crate::agent) trait ReplaceOnlyReaderEngine: Send + Sync {
     /// How far the reader has applied the writer's log.
     async fn applied(&self) -> Result<String, EngineError>;
     /// Whether the reader reaches the position `applied` before the timeout.
@@ -65,7 +65,7 @@ pub(in crate::agent) trait ReaderNeedingReplacement: Send + Sync {
 
 /// A running server of an engine whose readers use physical replication.
 #[async_trait]
-pub(in crate::agent) trait PhysicalReplicationServer: Send + Sync {
+pub(in crate::agent) trait PhysicallyReplicatedServer: Send + Sync {
     /// The WAL that a crash recovery of this writer would replay.
     async fn backlog(&self) -> Result<WalReplayBacklog, EngineError>;
 
@@ -87,8 +87,8 @@ pub(in crate::agent) trait PhysicalReplicationServer: Send + Sync {
 
 /// The engine-specific operations on an Aurora member that need no running server.
 #[async_trait]
-pub(in crate::agent) trait MemberEngineLauncher: Sync {
-    /// Whether this engine's readers share the writer's files by physical replication, so that its servers are [`PhysicalReplicationServer`]s.
+pub(in crate::agent) trait OfflineMemberOperations: Sync {
+    /// Whether this engine's readers share the writer's files by physical replication, so that its servers are [`PhysicallyReplicatedServer`]s.
     fn shares_files(&self) -> bool;
 
     /// Initializes an empty database on the mounted volume.
@@ -218,7 +218,7 @@ pub(in crate::agent) struct EngineStartOptions {
     pub(super) listen: SocketAddr,
     pub(super) parameters: AuroraEngineParameters,
     pub(super) part: EngineRole,
-    pub(super) slot: MountSlot,
+    pub(super) slot: MountLocationIndex,
 }
 
 /// The role of an engine.
@@ -265,7 +265,7 @@ impl ServerProcessHandle {
 
 impl MemberCatalogSnapshot {
     /// The cluster's engine.
-    pub(in crate::agent) fn engine(&self) -> &'static dyn MemberEngineLauncher {
+    pub(in crate::agent) fn engine(&self) -> &'static dyn OfflineMemberOperations {
         match EngineProgram::of_version(&self.cluster().settings.engine_version) {
             EngineProgram::Postgres => &PostgresEngine,
             EngineProgram::Mariadb | EngineProgram::Mysql => &MysqlEngine,
@@ -280,7 +280,7 @@ impl LocalMemberState {
         assignment: &MemberCatalogSnapshot,
         listen: SocketAddr,
         part: EngineRole,
-        slot: MountSlot,
+        slot: MountLocationIndex,
     ) -> Result<RunningEngine, ReconcileError> {
         let digest = assignment.parameters()?.digest;
         let parameters = assignment.parameters_without(&self.withheld.names(&digest))?;

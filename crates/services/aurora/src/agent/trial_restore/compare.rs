@@ -18,7 +18,7 @@ use crate::agent::trial_restore::range_checksums::{
     PageRangeChecksums, checksum, decide_first_page,
 };
 use crate::agent::trial_restore::scratch_pages::ScratchPageFile;
-use crate::agent::volume_copy::{LogToApply, PageRebuilder, VolumeCopyError, blocking};
+use crate::agent::volume_copy::{PageRebuilder, RestoreLogRange, VolumeCopyError, blocking};
 use crate::decide::trial_restore::{
     TrialLogAvailability, TrialRestoreOutcome, VerifiedPages, decide_log,
 };
@@ -76,7 +76,7 @@ async fn compare(
     let folder = &host.config.transfers;
     let range = source.share.range.clone();
     let scratch = ScratchPageFile::new(folder, range, source.page_bytes, source.pages_max)?;
-    let log = LogToApply::up_to(volume.clone(), lsn, &runs);
+    let log = RestoreLogRange::up_to(volume.clone(), lsn, &runs);
     let rebuild = PageRebuilder::open(host, image).await?;
     let scratch = rebuild.fill(scratch, Some(log), |_, _| ready(Ok(())));
     let scratch = scratch.await?;

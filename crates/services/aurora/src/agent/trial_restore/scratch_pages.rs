@@ -130,7 +130,7 @@ impl RebuiltPageSink for ScratchPageFile {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use quorate_volume::protocol::{ChangedByteRange, Lsn, RecordLogPosition, VolumeEpoch};
+    use quorate_volume::protocol::{ChangedByteRange, Lsn, RedoRecordHeader, VolumeEpoch};
 
     use super::*;
     use crate::agent::trial_restore::range_checksums::END;
@@ -143,7 +143,7 @@ mod tests {
     }
 
     fn record(page: u64, change: PageChange) -> RedoRecord {
-        let header = RecordLogPosition {
+        let header = RedoRecordHeader {
             lsn: Lsn(7),
             previous: Lsn(6),
             epoch: VolumeEpoch(1),

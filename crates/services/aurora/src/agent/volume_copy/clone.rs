@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use quorate_base::Epoch;
 use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::model::{Cluster, VolumeCopyAttempt, VolumeRecord};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_volume::VolumeReadView;
 use quorate_volume::protocol::VolumeId;
 
@@ -119,7 +119,7 @@ impl VolumeRestoreAttempt<'_> {
                 epoch: stored.record.epoch.max(written_at).next(),
                 ..stored.record.clone()
             };
-            let txn = transitions::change(&stored, &next).replace(&volume, &forked);
+            let txn = record_changes::change(&stored, &next).replace(&volume, &forked);
             match catalog.commit(txn).await {
                 Err(CatalogError::Conflict { .. }) => {}
                 other => return Ok(other.map(|_| ())?),

@@ -3,7 +3,7 @@
 use quorate_archive::ArchiveError;
 use quorate_control::CatalogError;
 use quorate_volume::image::PageImageFileError;
-use quorate_volume::redo::{RedoFileError, RedoSourceError};
+use quorate_volume::redo_backup::{ArchivedRedoFileError, RedoSourceError};
 use quorate_volume::{PageIoError, VolumeOpenError};
 
 /// Why an attempt to copy a volume, for a snapshot, a restore or log archiving, failed. Its message is shown to users.
@@ -18,7 +18,7 @@ pub(in crate::agent) enum VolumeCopyError {
     #[error(transparent)]
     Part(#[from] PageImageFileError),
     #[error(transparent)]
-    Redo(#[from] RedoFileError),
+    Redo(#[from] ArchivedRedoFileError),
     #[error(transparent)]
     Read(#[from] RedoSourceError),
     #[error("the archived log cannot be used: {0}")]
@@ -46,7 +46,7 @@ impl VolumeCopyError {
             self,
             VolumeCopyError::Archive(ArchiveError::NotFound { .. } | ArchiveError::Corrupt { .. })
                 | VolumeCopyError::Part(PageImageFileError::Damaged(_))
-                | VolumeCopyError::Redo(RedoFileError::Damaged(_))
+                | VolumeCopyError::Redo(ArchivedRedoFileError::Damaged(_))
                 | VolumeCopyError::Log(_)
                 | VolumeCopyError::Manifest(_)
         )

@@ -7,7 +7,7 @@ use quorate_base::UnixMillis;
 use quorate_cipher::ScratchFile;
 use quorate_rds::clusters::model::{ClusterRestoreSource, VolumeLogFileSeries};
 use quorate_volume::protocol::{Lsn, VolumeId};
-use quorate_volume::redo::{RedoFileEntry, RedoFileReader};
+use quorate_volume::redo_backup::{RedoFileEntry, RedoFileReader};
 
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::page_rebuild::RebuiltPageSink;
@@ -22,15 +22,15 @@ enum LogReplayTarget {
 }
 
 /// The log that a restore needs.
-pub(in crate::agent) struct LogToApply<'a> {
+pub(in crate::agent) struct RestoreLogRange<'a> {
     volume: VolumeId,
     to: LogReplayTarget,
     runs: &'a [VolumeLogFileSeries],
     pub(super) groups: u32,
 }
 
-impl<'a> LogToApply<'a> {
-    pub(super) fn of(source: &'a ClusterRestoreSource) -> Option<LogToApply<'a>> {
+impl<'a> RestoreLogRange<'a> {
+    pub(super) fn of(source: &'a ClusterRestoreSource) -> Option<RestoreLogRange<'a>> {
         let ClusterRestoreSource::Time {
             resource_id,
             to,
@@ -41,7 +41,7 @@ impl<'a> LogToApply<'a> {
         else {
             return None;
         };
-        Some(LogToApply {
+        Some(RestoreLogRange {
             volume: VolumeId(resource_id.clone()),
             to: LogReplayTarget::Time(*to),
             runs,
@@ -54,8 +54,8 @@ impl<'a> LogToApply<'a> {
         volume: VolumeId,
         to: Lsn,
         runs: &'a [VolumeLogFileSeries],
-    ) -> LogToApply<'a> {
-        LogToApply {
+    ) -> RestoreLogRange<'a> {
+        RestoreLogRange {
             volume,
             to: LogReplayTarget::Lsn(to),
             runs,
@@ -77,7 +77,7 @@ impl<'a> LogToApply<'a> {
 }
 
 /// The progress of applying archived log in a restore.
-pub(super) struct LogReplayProgress {
+pub(super) struct RestoreReplayProgress {
     volume: VolumeId,
     page_bytes: u32,
     to: LogReplayTarget,
@@ -91,9 +91,13 @@ pub(super) struct LogReplayProgress {
     is_over: bool,
 }
 
-impl LogReplayProgress {
-    pub(super) fn new(log: &LogToApply<'_>, base: Lsn, page_bytes: u32) -> LogReplayProgress {
-        LogReplayProgress {
+impl RestoreReplayProgress {
+    pub(super) fn new(
+        log: &RestoreLogRange<'_>,
+        base: Lsn,
+        page_bytes: u32,
+    ) -> RestoreReplayProgress {
+        RestoreReplayProgress {
             volume: log.volume.clone(),
             page_bytes,
             to: log.to,
@@ -115,7 +119,7 @@ impl LogReplayProgress {
         mut target: T,
         file: &ScratchFile,
         number: u64,
-    ) -> Result<(T, LogReplayProgress), VolumeCopyError> {
+    ) -> Result<(T, RestoreReplayProgress), VolumeCopyError> {
         let wanted = self.inspect(file, number)?;
         let mut log = RedoFileReader::new(file.reader())?;
         while let Some(entry) = log.next_entry()? {
@@ -181,10 +185,10 @@ impl LogReplayProgress {
 
 #[cfg(test)]
 mod tests {
-    use quorate_volume::protocol::{
-        PageChange, PageId, RecordLogPosition, RedoRecord, VolumeEpoch,
+    use quorate_volume::protocol::{PageChange, PageId, RedoRecord, RedoRecordHeader, VolumeEpoch};
+    use quorate_volume::redo_backup::{
+        ArchivedRedoFileHeader, ArchivedRedoFileWriter, LsnTimestamp,
     };
-    use quorate_volume::redo::{LsnTimestamp, RedoFileHeader, RedoFileWriter};
 
     use super::*;
 
@@ -218,7 +222,7 @@ mod tests {
 
     /// A test log file with one record and one timestamp for each LSN. The timestamp is ten times the LSN.
     fn file(volume: &str, after: u64, end: u64) -> ScratchFile {
-        let header = RedoFileHeader {
+        let header = ArchivedRedoFileHeader {
             compresses: true,
             volume: VolumeId(volume.into()),
             page_bytes: 8_192,
@@ -227,9 +231,9 @@ mod tests {
             after: Lsn(after),
         };
         let file = ScratchFile::new_in(&std::env::temp_dir()).unwrap();
-        let mut writer = RedoFileWriter::new(file, &header).unwrap();
+        let mut writer = ArchivedRedoFileWriter::new(file, &header).unwrap();
         for lsn in after + 1..=end {
-            let header = RecordLogPosition {
+            let header = RedoRecordHeader {
                 lsn: Lsn(lsn),
                 previous: Lsn(lsn - 1),
                 epoch: VolumeEpoch(1),
@@ -250,9 +254,9 @@ mod tests {
         writer.finish().unwrap()
     }
 
-    fn applying(to: u64, ends: &[u64]) -> LogReplayProgress {
+    fn applying(to: u64, ends: &[u64]) -> RestoreReplayProgress {
         let source = source(to, ends);
-        LogReplayProgress::new(&LogToApply::of(&source).unwrap(), Lsn(12), 8_192)
+        RestoreReplayProgress::new(&RestoreLogRange::of(&source).unwrap(), Lsn(12), 8_192)
     }
 
     #[test]
@@ -275,9 +279,9 @@ mod tests {
     #[test]
     fn log_is_wanted_up_to_an_lsn_whatever_the_clocks_said() {
         let source = source(0, &[15, 20]);
-        let runs = LogToApply::of(&source).unwrap().runs;
-        let log = LogToApply::up_to(VolumeId(VOLUME.into()), Lsn(17), runs);
-        let mut log = LogReplayProgress::new(&log, Lsn(12), 8_192);
+        let runs = RestoreLogRange::of(&source).unwrap().runs;
+        let log = RestoreLogRange::up_to(VolumeId(VOLUME.into()), Lsn(17), runs);
+        let mut log = RestoreReplayProgress::new(&log, Lsn(12), 8_192);
         let wanted = log.inspect(&file(VOLUME, 10, 15), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(15)), false));
         let wanted = log.inspect(&file(VOLUME, 15, 20), 0).unwrap();

@@ -19,7 +19,7 @@ mod snapshot;
 mod task_loop;
 
 pub(super) use error::VolumeCopyError;
-pub(super) use log_replay::LogToApply;
+pub(super) use log_replay::RestoreLogRange;
 pub use manifest::move_manifest;
 pub(crate) use manifest::parts_of;
 pub(super) use page_rebuild::{PageRebuilder, RebuiltPageSink, blocking};

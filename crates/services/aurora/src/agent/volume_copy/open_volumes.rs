@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use quorate_base::Epoch;
 use quorate_control::{CatalogError, Txn};
-use quorate_rds::clusters::{model, transitions};
+use quorate_rds::clusters::{model, record_changes};
 use quorate_volume::protocol::{VolumeEpoch, VolumeId};
 use quorate_volume::{VolumeLayout, VolumeOpenOptions, VolumeReadView, WritableVolume};
 
@@ -167,7 +167,8 @@ impl AuroraAgentContext {
                 .read::<model::VolumeRecord>(&volume.0)
                 .await?;
             let stored = stored.ok_or(VolumeCopyError::Overruled)?;
-            if let Some(record) = transitions::request_protection_groups(&stored.record, groups) {
+            if let Some(record) = record_changes::request_protection_groups(&stored.record, groups)
+            {
                 match self
                     .base
                     .catalog

@@ -13,7 +13,7 @@ use quorate_volume::protocol::{PageId, RedoRecord};
 
 use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::error::VolumeCopyError;
-use crate::agent::volume_copy::log_replay::{LogReplayProgress, LogToApply};
+use crate::agent::volume_copy::log_replay::{RestoreLogRange, RestoreReplayProgress};
 use crate::agent::volume_copy::manifest::SnapshotManifest;
 
 /// Receives rebuilt pages. All calls block.
@@ -76,7 +76,7 @@ impl<'a> PageRebuilder<'a> {
     pub(in crate::agent) async fn fill<T: RebuiltPageSink, F>(
         self,
         mut target: T,
-        log: Option<LogToApply<'_>>,
+        log: Option<RestoreLogRange<'_>>,
         progress: impl Fn(u64, u64) -> F,
     ) -> Result<T, VolumeCopyError>
     where
@@ -84,7 +84,7 @@ impl<'a> PageRebuilder<'a> {
     {
         let archive = self.archive;
         let manifest = &self.manifest;
-        let files = log.as_ref().map_or(0, LogToApply::files);
+        let files = log.as_ref().map_or(0, RestoreLogRange::files);
         let total = manifest.parts.len() as u64 + files;
         for (done, part) in (1..).zip(&manifest.parts) {
             let file = archive
@@ -97,7 +97,7 @@ impl<'a> PageRebuilder<'a> {
         let Some(log) = log else {
             return Ok(target);
         };
-        let mut applying = LogReplayProgress::new(&log, manifest.lsn, manifest.page_bytes);
+        let mut applying = RestoreReplayProgress::new(&log, manifest.lsn, manifest.page_bytes);
         for (done, (name, number)) in (manifest.parts.len() as u64..).zip(log.names()) {
             let file = archive
                 .fetch_scratch(&name.parse()?, self.place, None)

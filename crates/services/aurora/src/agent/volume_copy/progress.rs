@@ -5,7 +5,7 @@ use quorate_control::{CatalogError, StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{
     Cluster, ClusterSnapshot, VolumeCopyAttempt, VolumeCopyAttemptId,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 
 use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
@@ -35,7 +35,7 @@ impl AuroraAgentContext {
                     let Some(stored) = self.read_snapshot(id, resource_id).await? else {
                         return Ok(None);
                     };
-                    let next = transitions::snapshot_attempt(&stored.record, node, &change);
+                    let next = record_changes::snapshot_attempt(&stored.record, node, &change);
                     let txn = next.as_ref().map(|next| Txn::new().replace(&stored, next));
                     (next.unwrap_or(stored.record).attempt, txn)
                 }
@@ -43,8 +43,10 @@ impl AuroraAgentContext {
                     let Some(stored) = self.read_cluster(resource_id).await? else {
                         return Ok(None);
                     };
-                    let next = transitions::restore_attempt(&stored.record, node, &change);
-                    let txn = next.as_ref().map(|next| transitions::change(&stored, next));
+                    let next = record_changes::restore_attempt(&stored.record, node, &change);
+                    let txn = next
+                        .as_ref()
+                        .map(|next| record_changes::change(&stored, next));
                     let restore = next.unwrap_or(stored.record).restore;
                     (restore.and_then(|restore| restore.attempt), txn)
                 }
@@ -89,7 +91,7 @@ impl AuroraAgentContext {
         let percent = (done.saturating_mul(100)).checked_div(total).unwrap_or(100);
         let percent = u8::try_from(percent.min(99)).unwrap_or(99);
         let change =
-            |attempt: &VolumeCopyAttempt| transitions::attempt_progress(attempt, run, percent);
+            |attempt: &VolumeCopyAttempt| record_changes::attempt_progress(attempt, run, percent);
         let attempt =
             retry_without_quorum(async || Ok(self.change_attempt(subject, change).await?)).await?;
         match attempt.filter(|attempt| attempt.is_of(run)) {
@@ -107,7 +109,7 @@ impl AuroraAgentContext {
     ) -> Result<(), CatalogError> {
         let why = why.to_string();
         let change = |attempt: &VolumeCopyAttempt| {
-            transitions::attempt_failed(attempt, run, &why, UnixMillis::now())
+            record_changes::attempt_failed(attempt, run, &why, UnixMillis::now())
         };
         self.change_attempt(subject, change).await.map(|_| ())
     }

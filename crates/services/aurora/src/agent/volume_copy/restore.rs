@@ -8,7 +8,7 @@ use quorate_rds::clusters::model::{
     ClusterRestore, ClusterRestoreSource, SnapshotArchiveLayout, VolumeCopyAttempt,
     VolumeCopyAttemptId,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::EventCategory;
 use quorate_volume::image::{SnapshotPageReader, VolumePageImporter};
@@ -17,7 +17,7 @@ use quorate_volume::protocol::VolumeId;
 use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
 use crate::agent::volume_copy::error::VolumeCopyError;
-use crate::agent::volume_copy::log_replay::LogToApply;
+use crate::agent::volume_copy::log_replay::RestoreLogRange;
 use crate::agent::volume_copy::page_rebuild::{PageRebuilder, blocking};
 use crate::agent::volume_copy::progress::VolumeCopyPurpose;
 
@@ -58,7 +58,7 @@ impl AuroraAgentContext {
                     filling.fill_from_archive(image, None, attempt).await?;
                 }
                 ClusterRestoreSource::Time { image, .. } => {
-                    let log = LogToApply::of(&restore.from);
+                    let log = RestoreLogRange::of(&restore.from);
                     filling.fill_from_archive(image, log, attempt).await?;
                 }
                 ClusterRestoreSource::Cluster {
@@ -96,7 +96,7 @@ impl AuroraAgentContext {
             let stored = self.read_cluster(resource_id).await?;
             let stored = stored.ok_or(VolumeCopyError::Overruled)?;
             let next =
-                transitions::restored(&stored.record, run).ok_or(VolumeCopyError::Overruled)?;
+                record_changes::restored(&stored.record, run).ok_or(VolumeCopyError::Overruled)?;
             let (event_id, event) = cluster_event(
                 UnixMillis::now(),
                 &self.base.config.owner,
@@ -104,7 +104,7 @@ impl AuroraAgentContext {
                 &message,
                 EventCategory::Notification,
             );
-            let txn = transitions::change(&stored, &next).put(&event_id, &event);
+            let txn = record_changes::change(&stored, &next).put(&event_id, &event);
             match self.base.catalog.commit(txn).await {
                 // The cluster's record was changed concurrently, for example one of its DB instances or tags. Retry.
                 Err(CatalogError::Conflict { .. }) => {}
@@ -132,7 +132,7 @@ impl VolumeRestoreAttempt<'_> {
     async fn fill_from_archive(
         &self,
         image: &SnapshotArchiveLayout,
-        log: Option<LogToApply<'_>>,
+        log: Option<RestoreLogRange<'_>>,
         attempt: &VolumeCopyAttempt,
     ) -> Result<(), VolumeCopyError> {
         let rebuild = PageRebuilder::open(self.host, image).await?;

@@ -13,7 +13,7 @@ use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::model::{
     ClusterSnapshot, SnapshotArchiveLayout, VolumeCopyAttempt, VolumeCopyAttemptId,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::events::snapshot_event;
 use quorate_rds::model::EventCategory;
 use quorate_volume::image::{PageImageFileError, PageImageFileWriter, SnapshotPageReader};
@@ -142,7 +142,7 @@ impl AuroraAgentContext {
         loop {
             let stored = self.read_snapshot(id, resource_id).await?;
             let stored = stored.ok_or(VolumeCopyError::Overruled)?;
-            let next = transitions::snapshot_taken(&stored.record, run, image);
+            let next = record_changes::snapshot_taken(&stored.record, run, image);
             let next = next.ok_or(VolumeCopyError::Overruled)?;
             let message = format!("{} cluster snapshot created", next.word());
             let (event_id, event) = snapshot_event(

@@ -22,7 +22,7 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// The catalog record that an Aurora snapshot or restore works from: the snapshot to take, or the cluster to restore.
 #[derive(Debug, Clone)]
-enum VolumeCopyJob {
+enum SnapshotOrRestoreRecord {
     Snapshot(Box<StoredRecord<ClusterSnapshot>>),
     Restore(Box<StoredRecord<Cluster>>),
 }
@@ -71,7 +71,7 @@ fn clear(host: &AuroraAgentContext) {
 /// The snapshot and restore attempts that the catalog assigns to this node.
 fn wanted(
     host: &AuroraAgentContext,
-) -> Result<BTreeMap<(VolumeCopyPurpose, u32), VolumeCopyJob>, CatalogError> {
+) -> Result<BTreeMap<(VolumeCopyPurpose, u32), SnapshotOrRestoreRecord>, CatalogError> {
     let view = host.base.catalog.view();
     let own = |attempt: Option<&VolumeCopyAttempt>| {
         let own = |a: &&VolumeCopyAttempt| a.is_open() && a.node == host.base.config.node;
@@ -84,7 +84,10 @@ fn wanted(
         if let Some(number) = own(stored.record.attempt.as_ref()) {
             let resource_id = stored.record.resource_id.clone();
             let subject = VolumeCopyPurpose::Snapshot(stored.id.clone(), resource_id);
-            wanted.insert((subject, number), VolumeCopyJob::Snapshot(Box::new(stored)));
+            wanted.insert(
+                (subject, number),
+                SnapshotOrRestoreRecord::Snapshot(Box::new(stored)),
+            );
         }
     }
     for stored in view.select(|cluster: &Cluster| cluster.restore.is_some())? {
@@ -92,7 +95,10 @@ fn wanted(
         let restore = stored.record.restore.as_ref().filter(|_| is_open);
         if let Some(number) = own(restore.and_then(|r| r.attempt.as_ref())) {
             let subject = VolumeCopyPurpose::Restore(stored.record.resource_id.clone());
-            wanted.insert((subject, number), VolumeCopyJob::Restore(Box::new(stored)));
+            wanted.insert(
+                (subject, number),
+                SnapshotOrRestoreRecord::Restore(Box::new(stored)),
+            );
         }
     }
     Ok(wanted)
@@ -102,7 +108,7 @@ async fn attempt(
     host: Arc<AuroraAgentContext>,
     subject: VolumeCopyPurpose,
     number: u32,
-    work: VolumeCopyJob,
+    work: SnapshotOrRestoreRecord,
 ) {
     let run = VolumeCopyAttemptId {
         number,
@@ -110,7 +116,7 @@ async fn attempt(
     };
     // Only automated snapshots wait in the heavy-work queue. A user's snapshot or restore must reflect the time of its request.
     let is_routine =
-        matches!(&work, VolumeCopyJob::Snapshot(snapshot) if snapshot.record.automated);
+        matches!(&work, SnapshotOrRestoreRecord::Snapshot(snapshot) if snapshot.record.automated);
     let turn = is_routine.then(|| {
         host.base
             .turns
@@ -163,16 +169,16 @@ impl AuroraAgentContext {
     async fn copy(
         self: &Arc<Self>,
         subject: &VolumeCopyPurpose,
-        work: &VolumeCopyJob,
+        work: &SnapshotOrRestoreRecord,
         attempt: &VolumeCopyAttempt,
         run: VolumeCopyAttemptId,
     ) -> Result<(), VolumeCopyError> {
         match work {
-            VolumeCopyJob::Snapshot(snapshot) => {
+            SnapshotOrRestoreRecord::Snapshot(snapshot) => {
                 self.take_snapshot(subject, &snapshot.id, &snapshot.record, attempt, run)
                     .await
             }
-            VolumeCopyJob::Restore(cluster) => {
+            SnapshotOrRestoreRecord::Restore(cluster) => {
                 let restore = cluster.record.restore.as_ref();
                 let restore = restore.ok_or(VolumeCopyError::Overruled)?;
                 self.fill_volume(subject, restore, attempt, run).await

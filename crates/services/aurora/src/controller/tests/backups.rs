@@ -7,7 +7,7 @@ use quorate_rds::clusters::model::{
     ServerlessScaling, SnapshotArchiveLayout, VolumeCopyAttempt, VolumeCopyAttemptId,
     VolumeLogChain, VolumeLogFileSeries,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::SnapshotStatus;
 use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState};
 use quorate_volume::protocol::Lsn;
@@ -124,7 +124,7 @@ async fn a_node_beside_the_writers_archives_and_another_one_when_it_is_lost() {
     let late = VolumeCopyAttemptId { number: 1, run: 7 };
     let backup = region.backup().await.record;
     assert_eq!(
-        transitions::log_idle(&backup, late, UnixMillis::now()),
+        record_changes::log_idle(&backup, late, UnixMillis::now()),
         None
     );
 }

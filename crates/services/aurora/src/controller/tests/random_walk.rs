@@ -7,9 +7,9 @@ use proptest::prelude::*;
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::{
-    Cluster, ClusterStatus, MemberDesiredState, QueuedClusterOperation,
+    Cluster, ClusterMemberRunIntent, ClusterStatus, QueuedClusterOperation,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{DesiredInstanceState, InstanceStatus};
 
 use super::region::{TestRegion, desire, new_cluster, node};
@@ -107,7 +107,7 @@ impl RandomWalkState {
             RandomWalkAction::Delete(n) if cluster.desired == DesiredInstanceState::Running => {
                 let delete = |cluster: &mut Cluster| {
                     if let Some(member) = cluster.members.get_mut(MEMBERS[*n]) {
-                        member.desired = MemberDesiredState::Deleted;
+                        member.desired = ClusterMemberRunIntent::Deleted;
                         member.status = InstanceStatus::Deleting;
                     }
                 };
@@ -157,7 +157,7 @@ impl RandomWalkState {
             let before = self.mounted.insert(record.epoch, place);
             assert_eq!(before, None, "a second mount at epoch {}", record.epoch);
         }
-        let txn = transitions::change(&stored, &record);
+        let txn = record_changes::change(&stored, &record);
         self.region.catalog.commit(txn).await.unwrap();
     }
 
@@ -172,9 +172,10 @@ impl RandomWalkState {
             assert_eq!(*target, address(writer[1..].parse().unwrap()));
             assert!(cluster.is_serving());
         }
-        let expected: BTreeSet<String> =
-            transitions::endpoints("c", &cluster).into_keys().collect();
-        let members = MEMBERS.map(transitions::member_endpoint_id);
+        let expected: BTreeSet<String> = record_changes::endpoints("c", &cluster)
+            .into_keys()
+            .collect();
+        let members = MEMBERS.map(record_changes::member_endpoint_id);
         for id in members.iter().filter(|id| !expected.contains(*id)) {
             assert_eq!(self.region.endpoint(id), None, "left behind");
         }
@@ -202,7 +203,7 @@ impl RandomWalkState {
             _ => assert_eq!(cluster.status, ClusterStatus::Available),
         }
         let members = || cluster.members.values();
-        assert!(members().all(|m| m.desired == MemberDesiredState::Running));
+        assert!(members().all(|m| m.desired == ClusterMemberRunIntent::Running));
         if cluster.desired == DesiredInstanceState::Running && !cluster.members.is_empty() {
             assert!(cluster.is_serving() && members().all(|m| cluster.runs(m)));
             assert!(members().all(|m| m.status == InstanceStatus::Available));

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::{
-    Catalog, Endpoint, NodeRoster, NodeSession, NodeSessions, PlannedCatalogChange, StoredRecord,
-    Txn,
+    Catalog, Endpoint, NodeRoster, NodeSessionStatus, NodeSessions, PlannedCatalogChange,
+    StoredRecord, Txn,
 };
 use quorate_rds::clusters::fixture;
 use quorate_rds::clusters::model::{
-    AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember, ClusterStatus,
-    MemberDesiredState, ProtectionGroup, SegmentHealth, SegmentReport, VolumeRecord, VolumeReport,
+    AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember, ClusterMemberRunIntent,
+    ClusterStatus, ProtectionGroup, SegmentHealth, SegmentReport, VolumeRecord, VolumeReport,
     VolumeWriterReport,
 };
-use quorate_rds::clusters::transitions::{self, ClusterChangeAuthor};
+use quorate_rds::clusters::record_changes::{self, MemberAgentAtEpoch};
 use quorate_rds::controller::ControllerConfig;
 use quorate_rds::decide::storage::StorageAutoscalingTiming;
 use quorate_rds::events::RegionAccount;
@@ -28,7 +28,7 @@ use crate::controller::backup::{plan_backup, plan_backup_removal};
 use crate::controller::cluster::plan_cluster;
 use crate::controller::snapshot::plan_snapshot;
 use crate::controller::volume::plan_volume;
-use crate::controller::{AuroraControllerConfig, AuroraControllerInputs};
+use crate::controller::{AuroraControllerConfig, AuroraPlanningSnapshot};
 
 pub(super) const REPLACE_AFTER_MS: u64 = 60_000;
 /// How long a node has been silent when its session expires.
@@ -97,7 +97,7 @@ pub(super) fn desire(
     cluster.desired = desired;
     cluster.status = status;
     let members = cluster.members.values_mut();
-    for member in members.filter(|m| m.desired == MemberDesiredState::Running) {
+    for member in members.filter(|m| m.desired == ClusterMemberRunIntent::Running) {
         member.status = of_members;
     }
 }
@@ -121,7 +121,7 @@ impl TestRegion {
             without_tokens: std::collections::BTreeMap::new(),
             without_aurora_tables: std::collections::BTreeMap::new(),
         };
-        let txn = transitions::insertion(Txn::new(), "c", cluster);
+        let txn = record_changes::insertion(Txn::new(), "c", cluster);
         let txn = NODES.iter().fold(txn, |txn, node| txn.put(node, &host));
         catalog.commit(txn).await.unwrap();
         TestRegion {
@@ -162,7 +162,7 @@ impl TestRegion {
         let stored = self.cluster().await;
         let mut record = stored.record.clone();
         change(&mut record);
-        let txn = transitions::change(&stored, &record);
+        let txn = record_changes::change(&stored, &record);
         self.catalog.commit(txn).await.unwrap();
     }
 
@@ -196,7 +196,7 @@ impl TestRegion {
                 let key = VolumeReport::key(&cluster.resource_id);
                 observed.insert(key, serde_json::to_vec(&report).unwrap().into());
             }
-            NodeSession {
+            NodeSessionStatus {
                 alive: !self.away.contains_key(&node),
                 ended_ms: None,
                 silent_ms: self.silent_ms(&node),
@@ -321,7 +321,7 @@ impl TestRegion {
         }
     }
 
-    fn poll(&self, sessions: NodeSessions) -> AuroraControllerInputs {
+    fn poll(&self, sessions: NodeSessions) -> AuroraPlanningSnapshot {
         let view = self.catalog.view();
         let roster = NodeRoster::new(view, sessions, self.away.clone()).unwrap();
         let config = ControllerConfig {
@@ -329,7 +329,7 @@ impl TestRegion {
             ..config()
         };
         let mut world =
-            AuroraControllerInputs::poll(view, roster, &config, &self.aurora()).unwrap();
+            AuroraPlanningSnapshot::poll(view, roster, &config, &self.aurora()).unwrap();
         world.set_now(self.now.unwrap_or(world.now));
         world
     }
@@ -377,7 +377,7 @@ impl TestRegion {
         let Some(record) = next.filter(|record| record != cluster) else {
             return false;
         };
-        let txn = transitions::change(&stored, &record);
+        let txn = record_changes::change(&stored, &record);
         self.catalog.commit(txn).await.unwrap();
         true
     }
@@ -393,17 +393,17 @@ impl TestRegion {
         if self.away.contains_key(node) {
             return None;
         }
-        let at = ClusterChangeAuthor {
+        let at = MemberAgentAtEpoch {
             member: id,
             node,
             epoch: cluster.epoch,
             now: fixture::NOW,
         };
-        if member.desired == MemberDesiredState::Deleted {
-            return transitions::member_cleaned_up(cluster, id, node);
+        if member.desired == ClusterMemberRunIntent::Deleted {
+            return record_changes::member_cleaned_up(cluster, id, node);
         }
         if cluster.desired != DesiredInstanceState::Running {
-            return transitions::member_stopped(cluster, &at);
+            return record_changes::member_stopped(cluster, &at);
         }
         if self.gave_up.get(id) == Some(&cluster.epoch) {
             return None;
@@ -411,14 +411,14 @@ impl TestRegion {
         let runs = cluster.runs(member) && (!cluster.is_writer(id) || cluster.is_serving());
         if runs {
             let fingerprint = cluster.settings.master_verifier.fingerprint();
-            return transitions::member_rebooted(cluster, &at)
-                .or_else(|| transitions::credentials_taken(cluster, &at, &fingerprint));
+            return record_changes::member_rebooted(cluster, &at)
+                .or_else(|| record_changes::credentials_taken(cluster, &at, &fingerprint));
         }
         let address = fixture::address(id[1..].parse().unwrap());
         if cluster.is_writer(id) {
-            transitions::writer_serves(cluster, &at, address)
+            record_changes::writer_serves(cluster, &at, address)
         } else if cluster.is_serving() || cluster.unwritable.is_some() {
-            transitions::reader_runs(cluster, &at, address)
+            record_changes::reader_runs(cluster, &at, address)
         } else {
             None
         }

@@ -6,7 +6,7 @@ use quorate_rds::clusters::model::{
     ClusterRestore, ClusterRestoreSource, ClusterSnapshot, ClusterStatus, SnapshotArchiveLayout,
     VolumeCopyAttempt, VolumeCopyAttemptId,
 };
-use quorate_rds::clusters::{fixture, transitions};
+use quorate_rds::clusters::{fixture, record_changes};
 use quorate_rds::model::DesiredInstanceState;
 use quorate_rds::model::SnapshotStatus;
 
@@ -87,7 +87,7 @@ fn taken(snapshot: &mut ClusterSnapshot) {
         lsn: None,
         complete_at: None,
     };
-    *snapshot = transitions::snapshot_taken(snapshot, run, &image).unwrap();
+    *snapshot = record_changes::snapshot_taken(snapshot, run, &image).unwrap();
 }
 
 #[tokio::test]
@@ -145,7 +145,7 @@ async fn another_node_goes_on_when_the_first_is_lost_and_what_that_one_does_is_v
         lsn: None,
         complete_at: None,
     };
-    assert_eq!(transitions::snapshot_taken(&stored, run, &image), None);
+    assert_eq!(record_changes::snapshot_taken(&stored, run, &image), None);
 }
 
 #[tokio::test]
@@ -217,11 +217,11 @@ async fn a_restored_cluster_has_no_writer_before_its_volume_is_filled() {
     );
     region
         .change(|cluster| {
-            let taken = transitions::restore_attempt(cluster, &attempt.node, |attempt| {
+            let taken = record_changes::restore_attempt(cluster, &attempt.node, |attempt| {
                 Some(attempt.claimed_by(7, fixture::NOW))
             });
             let run = VolumeCopyAttemptId { number: 1, run: 7 };
-            *cluster = transitions::restored(&taken.unwrap(), run).unwrap();
+            *cluster = record_changes::restored(&taken.unwrap(), run).unwrap();
         })
         .await;
     region.settle().await;

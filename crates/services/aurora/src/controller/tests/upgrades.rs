@@ -1,7 +1,7 @@
 //! A cluster gets another major version: a snapshot first, then its writer's agent upgrades the data.
 
 use quorate_rds::clusters::model::{Cluster, ClusterMajorUpgrade, ClusterSnapshot, ClusterStatus};
-use quorate_rds::clusters::transitions::{self, ClusterChangeAuthor};
+use quorate_rds::clusters::record_changes::{self, MemberAgentAtEpoch};
 use quorate_rds::model::{
     CopyLifecycleState, InstanceStatus, MajorUpgrade, MajorUpgradeStage, SnapshotStatus,
 };
@@ -107,17 +107,17 @@ async fn the_later_version_begins_with_the_next_epoch() {
     let before = region.cluster().await.record;
     let writer = before.writer.clone().unwrap();
     let node = before.members[&writer].node.clone().unwrap();
-    let at = |epoch| ClusterChangeAuthor {
+    let at = |epoch| MemberAgentAtEpoch {
         member: &writer,
         node: &node,
         epoch,
         now: before.created_at,
     };
     assert_eq!(
-        transitions::upgraded(&before, &at(before.epoch.next())),
+        record_changes::upgraded(&before, &at(before.epoch.next())),
         None
     );
-    let after = transitions::upgraded(&before, &at(before.epoch)).unwrap();
+    let after = record_changes::upgraded(&before, &at(before.epoch)).unwrap();
     assert_eq!(after.epoch, before.epoch.next());
     assert_eq!(
         (after.upgrades.last, after.serving),
@@ -131,7 +131,7 @@ async fn the_later_version_begins_with_the_next_epoch() {
             ("m17", CopyLifecycleState::Building)
         );
     }
-    assert_eq!(transitions::upgraded(&after, &at(after.epoch)), None);
+    assert_eq!(record_changes::upgraded(&after, &at(after.epoch)), None);
 }
 
 #[tokio::test]
@@ -161,11 +161,11 @@ async fn a_minor_upgrade_ends_when_the_members_have_restarted() {
 
 #[tokio::test]
 async fn an_upgrade_is_called_off_when_the_last_instance_is_deleted() {
-    use quorate_rds::clusters::model::MemberDesiredState;
+    use quorate_rds::clusters::model::ClusterMemberRunIntent;
     let region = region_with_upgrade().await;
     let delete = |cluster: &mut Cluster| {
         for member in cluster.members.values_mut() {
-            member.desired = MemberDesiredState::Deleted;
+            member.desired = ClusterMemberRunIntent::Deleted;
         }
     };
     region.change(delete).await;

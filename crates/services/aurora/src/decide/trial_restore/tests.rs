@@ -110,7 +110,10 @@ fn begins_on(zone: char) -> TrialRestoreDecision {
     }
 }
 
-fn end(backup: ClusterContinuousBackup, outcome: &TrialRestoreOutcome) -> TrialRestoreUpdate {
+fn end(
+    backup: ClusterContinuousBackup,
+    outcome: &TrialRestoreOutcome,
+) -> TrialRestoreResultAndEvent {
     let now = UnixMillis(DAY_MS + 2_500);
     apply_outcome(&running(backup), &trial(), outcome, now).unwrap()
 }
@@ -179,7 +182,7 @@ fn an_abandoned_trial_is_repeated_elsewhere_and_only_a_row_of_them_raises_an_ala
         assert_eq!(at(&record, soon - 1), TrialRestoreDecision::Wait);
         assert_eq!(at(&record, soon), begins_on(zone));
     }
-    let TrialRestoreUpdate {
+    let TrialRestoreResultAndEvent {
         backup: record,
         category,
         ..

@@ -13,9 +13,9 @@ use crate::{AlarmNotifier, MetricHistoryClient};
 
 /// A fake receiver that records each alarm action's ARN with its message. The message `fails` is never accepted.
 #[derive(Default)]
-struct FakeWebhook(Mutex<Vec<(String, String)>>);
+struct FakeAlarmNotifier(Mutex<Vec<(String, String)>>);
 
-impl AlarmNotifier for FakeWebhook {
+impl AlarmNotifier for FakeAlarmNotifier {
     fn notify<'a>(
         &'a self,
         action: &'a str,
@@ -53,7 +53,7 @@ fn notice(message: &str) -> PendingAlarmAction {
 }
 
 /// A test region without nodes, with one CloudWatch alarm named `busy` in the state `OK`.
-async fn region() -> (CloudWatchRegion, Arc<FakeWebhook>) {
+async fn region() -> (CloudWatchRegion, Arc<FakeAlarmNotifier>) {
     let map = InitialRegionLayout {
         region: "us-east-1".parse().unwrap(),
         nodes: Vec::new(),
@@ -66,7 +66,7 @@ async fn region() -> (CloudWatchRegion, Arc<FakeWebhook>) {
         .commit(Txn::new().put("busy", &alarm("OK")))
         .await
         .unwrap();
-    let webhook = Arc::new(FakeWebhook::default());
+    let webhook = Arc::new(FakeAlarmNotifier::default());
     let region = CloudWatchRegion {
         name: map.region,
         account: Default::default(),

@@ -4,20 +4,20 @@
 //! each parameter with [`ConstraintViolations`], which gives one `ValidationException` for all violated constraints. Semantic validation
 //! comes last.
 
-mod body;
-mod fields;
-mod json;
+mod borrowed_json;
+mod fail_fast_params;
+mod json_body;
+mod json_field_reader;
 mod parameter_path;
 mod table_name;
-mod validated_params;
 mod violations;
 
-pub(crate) use body::JsonRequestBody;
-pub(crate) use fields::JsonFields;
-pub(crate) use json::BorrowedJsonValue;
+pub(crate) use borrowed_json::BorrowedJsonValue;
+pub(crate) use fail_fast_params::{check, required, split_subresource_arn};
+pub(crate) use json_body::JsonRequestBody;
+pub(crate) use json_field_reader::JsonFields;
 pub(crate) use parameter_path::ParameterPath;
 pub(crate) use table_name::{check_table_name, is_table_name, required_table_name, table_of};
-pub(crate) use validated_params::{check, required, split_subresource_arn};
 pub(crate) use violations::ConstraintViolations;
 
 #[cfg(test)]

@@ -9,19 +9,19 @@ use quorate_dynamo_lang::{AttributeValue, KeyCondition, item_bytes};
 use quorate_dynamo_store::WriteOp;
 
 use crate::api::context::RequestContext;
+use crate::api::contributor_key_counts::ContributorKey;
 use crate::api::error::ApiError;
-use crate::api::hot_keys::ContributorKey;
 use crate::api::items::cancellation::cancelled_because;
 use crate::api::items::consumed_capacity::{CapacityUnits, ConsumedCapacity};
 use crate::api::usage_metrics::{READ_UNITS, UsageMetricScope, WRITE_UNITS};
 use crate::messages::{PartitionResponse, WriteRejection};
 use crate::model::{
-    GlobalSecondaryIndexSpec, IndexNumber, IndexStatus, Projection, TableBillingMode, TableRecord,
-    ThroughputSettings,
+    GlobalSecondaryIndexSpec, IndexNumber, IndexStatus, Projection, TableBillingMode,
+    TableOrIndexThroughput, TableRecord,
 };
 use crate::routing::TableRoute;
 use crate::throttle::{
-    ThroughputKind, ThroughputLimit, ThroughputLimitKey, ThroughputLimiter, UNIT,
+    GatewayCapacityCache, ThroughputKind, ThroughputLimit, ThroughputLimitKey, UNIT,
 };
 
 /// AWS's "5 minutes (300 seconds) of unused read and write capacity".
@@ -295,7 +295,7 @@ impl<'a> AdmissionCheck<'a> {
     async fn pass(
         &mut self,
         index: IndexNumber,
-        throughput: &ThroughputSettings,
+        throughput: &TableOrIndexThroughput,
         estimate: impl FnOnce() -> u64,
     ) -> Result<(), ApiError> {
         let record = &self.route.table.record;
@@ -310,7 +310,7 @@ impl<'a> AdmissionCheck<'a> {
         };
         let estimate = estimate();
         let region = self.context.region;
-        let limits: &ThroughputLimiter = &region.limits;
+        let limits: &GatewayCapacityCache = &region.limits;
         let name = &self.route.table.id;
         let passed = limits
             .admit(&region.calls, name, key, limit, estimate)
@@ -342,7 +342,7 @@ impl<'a> AdmissionCheck<'a> {
 
 fn limit_of(
     billing: TableBillingMode,
-    throughput: &ThroughputSettings,
+    throughput: &TableOrIndexThroughput,
     side: ThroughputKind,
 ) -> Option<ThroughputLimit> {
     let (provisioned, max) = match side {

@@ -18,7 +18,7 @@ use crate::api::items::input::{BatchGetInput, BatchGetKeysInput, read};
 use crate::api::items::read_source::check_paths;
 use crate::api::items::response::{body, item_value};
 use crate::api::items::{admission, table_lookup, validation};
-use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
+use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::model::IndexNumber;
 use crate::routing::{PartitionCallError, TableHashPosition, TableRoute};
 
@@ -151,7 +151,7 @@ async fn fetch_all(
             let calls = context.region.calls.clone();
             let to = to.clone();
             let freshness = part.freshness;
-            let op = PartitionOp::Get {
+            let op = PartitionRpcOperation::Get {
                 key: key.clone(),
                 projection: part.projection.clone(),
                 freshness,

@@ -15,7 +15,7 @@ use crate::api::items::input::{BatchWriteInput, WriteRequestInput, read};
 use crate::api::items::response::{body, collection_metrics, item_value, refused_write};
 use crate::api::items::write::{check_against, consumed};
 use crate::api::items::{admission, table_lookup, validation};
-use crate::messages::{PartitionOp, PartitionResponse, WriteRejection};
+use crate::messages::{PartitionResponse, PartitionRpcOperation, WriteRejection};
 use crate::routing::{PartitionCallError, TableHashPosition};
 
 /// The most writes in one request.
@@ -136,7 +136,7 @@ async fn write_all(
         };
         let calls = context.region.calls.clone();
         under_way.spawn(async move {
-            let op = PartitionOp::Write {
+            let op = PartitionRpcOperation::Write {
                 write: Box::new(one.write.clone()),
                 images: false,
             };

@@ -5,7 +5,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use quorate_dynamo_lang::json::WireItem;
-use quorate_dynamo_lang::legacy::{UsedRequestParameters, attributes_to_get, check_parameters};
+use quorate_dynamo_lang::legacy::{
+    ExpressionAndLegacyParameters, attributes_to_get, check_parameters,
+};
 use quorate_dynamo_lang::{Item, Placeholders, Projection};
 
 use crate::api::context::RequestContext;
@@ -15,7 +17,7 @@ use crate::api::items::input::{AttributeNamePlaceholders, GetItemInput, read};
 use crate::api::items::read_source::check_paths;
 use crate::api::items::response::body;
 use crate::api::items::{admission, table_lookup, validation};
-use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
+use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::model::IndexNumber;
 use crate::routing::{PartitionCallError, TableHashPosition};
 
@@ -91,7 +93,7 @@ pub(crate) async fn fetch(
     projection: Option<Projection>,
     freshness: ReadConsistency,
 ) -> Result<(Option<Item>, u64), ApiError> {
-    let op = PartitionOp::Get {
+    let op = PartitionRpcOperation::Get {
         key,
         projection,
         freshness,
@@ -115,11 +117,11 @@ pub(crate) fn projection(
     let newer: Vec<&str> = given("ProjectionExpression", expression.is_some())
         .into_iter()
         .collect();
-    check_parameters(&UsedRequestParameters {
+    check_parameters(&ExpressionAndLegacyParameters {
         legacy: &older,
         expressions: &newer,
         names: names.is_some(),
-        ..UsedRequestParameters::default()
+        ..ExpressionAndLegacyParameters::default()
     })?;
     let mut placeholders = Placeholders::new(names.clone(), None)?;
     let projection = match (expression, attributes) {

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use quorate_dynamo_lang::json::{
-    AttributeValueJsonError, WireExpressionValues, WireItem, WireValue,
+    AttributeValueJsonError, JsonAttributeValueField, WireExpressionValues, WireItem,
 };
 
 use crate::api::error::ApiError;
@@ -83,10 +83,10 @@ fn structure_words(found: &str, expected: &str) -> &'static str {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct LegacyExpectedInput {
-    pub(crate) value: Option<WireValue>,
+    pub(crate) value: Option<JsonAttributeValueField>,
     pub(crate) exists: Option<bool>,
     pub(crate) comparison_operator: Option<String>,
-    pub(crate) attribute_value_list: Option<Vec<WireValue>>,
+    pub(crate) attribute_value_list: Option<Vec<JsonAttributeValueField>>,
 }
 
 /// One entry of `KeyConditions`, `QueryFilter` or `ScanFilter`.
@@ -94,7 +94,7 @@ pub(crate) struct LegacyExpectedInput {
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct LegacyConditionInput {
     pub(crate) comparison_operator: Option<String>,
-    pub(crate) attribute_value_list: Option<Vec<WireValue>>,
+    pub(crate) attribute_value_list: Option<Vec<JsonAttributeValueField>>,
 }
 
 /// One entry of `AttributeUpdates`.
@@ -102,7 +102,7 @@ pub(crate) struct LegacyConditionInput {
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct AttributeUpdateInput {
     pub(crate) action: Option<String>,
-    pub(crate) value: Option<WireValue>,
+    pub(crate) value: Option<JsonAttributeValueField>,
 }
 
 /// The request body of `PutItem`, `DeleteItem` and `UpdateItem`, which share most parameters.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_dynamo_lang::legacy::{
-    self, LegacyAttributeUpdate, LegacyComparisonOperator, LegacyCondition,
-    LegacyConditionalOperator, LegacyExpectedEntry, LegacyUpdateAction, UsedRequestParameters,
+    self, ExpressionAndLegacyParameters, LegacyAttributeUpdate, LegacyComparisonOperator,
+    LegacyCondition, LegacyConditionalOperator, LegacyExpectedEntry, LegacyUpdateAction,
 };
 use quorate_dynamo_lang::{AttributeValue, Condition, KeyCondition, ParsedUpdate};
 
@@ -14,7 +14,7 @@ use crate::api::items::input::{
     AttributeUpdateInput, LegacyConditionInput, LegacyExpectedInput, QueryOrScanInput,
     SingleItemWriteInput,
 };
-use quorate_dynamo_lang::json::WireValue;
+use quorate_dynamo_lang::json::JsonAttributeValueField;
 
 const OPERATORS: &[&str] = &[
     "IN",
@@ -59,7 +59,7 @@ pub(crate) fn check_write(input: &SingleItemWriteInput, updates: bool) -> Result
     } else {
         &["ConditionExpression"]
     };
-    legacy::check_parameters(&UsedRequestParameters {
+    legacy::check_parameters(&ExpressionAndLegacyParameters {
         legacy: &older,
         expressions: &expressions,
         value_expressions: takes_values,
@@ -101,7 +101,7 @@ pub(crate) fn check_search(input: &QueryOrScanInput, queries: bool) -> Result<()
     } else {
         &["FilterExpression"]
     };
-    legacy::check_parameters(&UsedRequestParameters {
+    legacy::check_parameters(&ExpressionAndLegacyParameters {
         legacy: &older,
         expressions: &expressions,
         value_expressions: takes_values,
@@ -210,6 +210,6 @@ fn comparison_operator(
     })
 }
 
-fn values(values: Vec<WireValue>) -> Vec<AttributeValue> {
+fn values(values: Vec<JsonAttributeValueField>) -> Vec<AttributeValue> {
     values.into_iter().map(|value| value.0).collect()
 }

@@ -15,7 +15,7 @@ use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::CapacityUnits;
 use crate::api::items::read_source::{QueryOrScanSource, ReadSourceKind};
 use crate::api::items::selection::AttributeSelection;
-use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
+use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::model::HashRange;
 use crate::routing::{PartitionCallError, TableHashPosition};
 
@@ -86,7 +86,7 @@ impl ResultPageReader<'_> {
             start,
             wanted: self.wanted(self.limit, PAGE_BYTES_MAX),
         };
-        let op = PartitionOp::Query {
+        let op = PartitionRpcOperation::Query {
             plan,
             freshness: self.freshness,
         };
@@ -122,7 +122,7 @@ impl ResultPageReader<'_> {
                 start: start.clone(),
                 wanted: self.wanted(limit, space),
             };
-            let op = PartitionOp::Scan {
+            let op = PartitionRpcOperation::Scan {
                 plan,
                 freshness: self.freshness,
             };
@@ -154,7 +154,7 @@ impl ResultPageReader<'_> {
     async fn ask(
         &self,
         position: u64,
-        op: PartitionOp,
+        op: PartitionRpcOperation,
     ) -> Result<PartitionResponse, PartitionCallError> {
         let to = TableHashPosition {
             table: self.name.to_owned(),

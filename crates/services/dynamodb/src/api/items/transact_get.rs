@@ -25,7 +25,7 @@ use crate::api::items::input::{GetItemInput, TransactGetInput, TransactGetItemIn
 use crate::api::items::read_source::check_paths;
 use crate::api::items::response::body;
 use crate::api::items::{admission, table_lookup, validation};
-use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
+use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::model::IndexNumber;
 use crate::routing::{PartitionCallError, TableHashPosition};
 
@@ -62,7 +62,7 @@ pub(crate) struct PlannedTransactGet {
 
 /// One item that `TransactGetItems` has read, with its size and version.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct VersionedItem {
+pub(crate) struct TransactGetItem {
     pub(crate) item: Option<Item>,
     pub(crate) bytes: u64,
     version: u64,
@@ -172,7 +172,7 @@ fn plan(
 pub(crate) async fn snapshot(
     context: &RequestContext<'_>,
     wanted: &[PlannedTransactGet],
-) -> Result<Vec<VersionedItem>, ApiError> {
+) -> Result<Vec<TransactGetItem>, ApiError> {
     let tables = wanted.iter();
     let tables = tables.map(|one| table_lookup::table(context, &one.position.table));
     let tables = tables.collect::<Result<Vec<_>, _>>()?;
@@ -197,7 +197,7 @@ pub(crate) async fn snapshot(
 async fn unchanged(
     context: &RequestContext<'_>,
     wanted: &[PlannedTransactGet],
-) -> Result<Vec<VersionedItem>, ApiError> {
+) -> Result<Vec<TransactGetItem>, ApiError> {
     let mut before = read_all(context, wanted).await?;
     for _ in 1..ROUNDS_MAX {
         let after = read_all(context, wanted).await?;
@@ -233,19 +233,19 @@ async fn unchanged(
 async fn read_all(
     context: &RequestContext<'_>,
     wanted: &[PlannedTransactGet],
-) -> Result<Vec<VersionedItem>, ApiError> {
+) -> Result<Vec<TransactGetItem>, ApiError> {
     let mut under_way = JoinSet::new();
     for (place, one) in wanted.iter().enumerate() {
         let calls = context.region.calls.clone();
         let to = one.position.clone().into();
-        let op = PartitionOp::Get {
+        let op = PartitionRpcOperation::Get {
             key: one.key.clone(),
             projection: None,
             freshness: ReadConsistency::Strong,
         };
         under_way.spawn(async move { (place, calls.read(&to, ReadConsistency::Strong, op).await) });
     }
-    let mut found: Vec<Option<VersionedItem>> = vec![None; wanted.len()];
+    let mut found: Vec<Option<TransactGetItem>> = vec![None; wanted.len()];
     while let Some(joined) = under_way.join_next().await {
         let (place, answer) =
             joined.map_err(|_| ApiError::internal("A read in the transaction was interrupted"))?;
@@ -257,12 +257,12 @@ async fn read_all(
         else {
             return Err(PartitionCallError::unexpected().into());
         };
-        found[place] = Some(VersionedItem {
+        found[place] = Some(TransactGetItem {
             item,
             bytes,
             version,
         });
     }
-    let all: Option<Vec<VersionedItem>> = found.into_iter().collect();
+    let all: Option<Vec<TransactGetItem>> = found.into_iter().collect();
     all.ok_or_else(|| ApiError::internal("A read of the transaction has no answer"))
 }

@@ -20,9 +20,13 @@ use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::cancellation::cancelled_because;
 use crate::api::items::response::item_value;
-use crate::messages::{PartitionOp, PartitionResponse, TransactionDecision, WriteRejection};
+use crate::messages::{
+    PartitionResponse, PartitionRpcOperation, TransactionDecision, WriteRejection,
+};
 use crate::model::{IndexNumber, PartitionNumber};
-use crate::routing::{PartitionAddress, PartitionCallError, PartitionClient, TableHashPosition};
+use crate::routing::{
+    PartitionCallError, PartitionClient, PartitionRequestTarget, TableHashPosition,
+};
 use crate::transaction_ledger;
 
 /// How long a transaction is retried while its partitions move or elect leaders.
@@ -43,7 +47,7 @@ pub(crate) struct TransactionAction {
 /// The actions of a transaction that go to one partition, identified by their indexes in the request.
 struct TransactionPartitionActions {
     places: Vec<usize>,
-    to: PartitionAddress,
+    to: PartitionRequestTarget,
     positions: Vec<TableHashPosition>,
     writes: Vec<WriteOp>,
 }
@@ -117,7 +121,7 @@ async fn attempt(
             _ => CommitAttemptOutcome::Cancelled(reasons),
         });
     }
-    let begun = TransactionTimestamps {
+    let begun = TransactionIdAndTimes {
         txn,
         begun_ms,
         stamp_ms,
@@ -127,7 +131,7 @@ async fn attempt(
 
 /// A transaction's id, its start time, and the lowest commit timestamp that all its partitions allow.
 #[derive(Debug, Clone, Copy)]
-struct TransactionTimestamps {
+struct TransactionIdAndTimes {
     txn: TxnId,
     begun_ms: u64,
     stamp_ms: u64,
@@ -136,18 +140,18 @@ struct TransactionTimestamps {
 /// Records a transaction's commit decision in the internal table of decisions, then commits at the partitions.
 async fn decide(
     context: &RequestContext<'_>,
-    TransactionTimestamps {
+    TransactionIdAndTimes {
         txn,
         begun_ms,
         stamp_ms,
-    }: TransactionTimestamps,
+    }: TransactionIdAndTimes,
     actions: &[TransactionAction],
     parts: Vec<TransactionPartitionActions>,
     answers: Vec<ItemWriteResponse>,
 ) -> Result<CommitAttemptOutcome, ApiError> {
     let calls = &context.region.calls;
     let commit = TransactionDecision::Commit { stamp_ms };
-    let op = PartitionOp::Decide {
+    let op = PartitionRpcOperation::Decide {
         txn,
         wanted: commit,
         begun_ms,
@@ -175,7 +179,7 @@ async fn decide(
     if finished {
         let calls = context.region.calls.clone();
         tokio::spawn(async move {
-            let op = PartitionOp::Write {
+            let op = PartitionRpcOperation::Write {
                 write: Box::new(transaction_ledger::forget(txn)),
                 images: false,
             };
@@ -211,7 +215,7 @@ fn parts(
                 .or_insert_with(|| TransactionPartitionActions {
                     places: Vec::new(),
                     positions: Vec::new(),
-                    to: PartitionAddress::Partition(number),
+                    to: PartitionRequestTarget::Partition(number),
                     writes: Vec::new(),
                 });
         part.places.push(place);
@@ -230,7 +234,7 @@ async fn prepare_all(
     for (at, part) in parts.iter().enumerate() {
         let calls = calls.clone();
         let to = part.to.clone();
-        let op = PartitionOp::Prepare {
+        let op = PartitionRpcOperation::Prepare {
             txn,
             writes: part.writes.clone(),
         };
@@ -264,7 +268,7 @@ async fn finish(
     decision: TransactionDecision,
 ) -> Result<(), PartitionCallError> {
     while let Some(lowest) = left.iter().min_by_key(|at| at.position) {
-        let op = PartitionOp::Finish {
+        let op = PartitionRpcOperation::Finish {
             txn,
             decision,
             position: lowest.position,

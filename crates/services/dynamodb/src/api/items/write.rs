@@ -18,7 +18,7 @@ use crate::api::items::input::{SingleItemWriteInput, read};
 use crate::api::items::read_source::check_paths;
 use crate::api::items::response::{body, collection_metrics, refused_write};
 use crate::api::items::{admission, legacy_parameters, table_lookup, validation};
-use crate::messages::{PartitionOp, PartitionResponse};
+use crate::messages::{PartitionResponse, PartitionRpcOperation};
 use crate::model::{IndexNumber, TableRecord};
 use crate::routing::PartitionCallError;
 
@@ -96,7 +96,7 @@ async fn write_item(
     let to = table_lookup::of_key(name, &schema, &key)?;
     let admitted = admission::write(context, &table, &request).await?;
     let wants_images = returned != ReturnValuesOption::None;
-    let op = PartitionOp::Write {
+    let op = PartitionRpcOperation::Write {
         write: Box::new(request),
         images: wants_images,
     };

@@ -26,9 +26,9 @@ use crate::api::partiql::input::{BatchExecuteInput, BatchStatementInput, shows_o
 use crate::api::partiql::partition_call::StatementPartitionCall;
 use crate::api::partiql::select::one_item;
 use crate::api::partiql::write::{
-    StatementWrite, WriteStatementOrigin, check_key_types, check_returning, table,
+    PartiqlWriteRequestKind, StatementWrite, check_key_types, check_returning, table,
 };
-use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency, WriteRejection};
+use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency, WriteRejection};
 use crate::model::IndexNumber;
 use crate::routing::{PartitionCallError, TableRoute};
 
@@ -54,7 +54,7 @@ impl ValidatedStatement {
     fn item(&self) -> Option<(&str, &Item)> {
         match self {
             ValidatedStatement::Read { select, call, .. } => match &call.op {
-                PartitionOp::Get { key, .. } => Some((&select.table, key)),
+                PartitionRpcOperation::Get { key, .. } => Some((&select.table, key)),
                 _ => None,
             },
             ValidatedStatement::Write { write, .. } => Some((&write.name, &write.key)),
@@ -196,7 +196,7 @@ async fn prepare(
             let write = Box::new(StatementWrite::plan(
                 table,
                 other,
-                WriteStatementOrigin::Statement,
+                PartiqlWriteRequestKind::Statement,
             )?);
             let admitted = admission::write(context, &write.table, &write.op).await?;
             Ok(ValidatedStatement::Write {
@@ -234,7 +234,7 @@ async fn prepare_read(
     .await?;
     let call = Box::new(StatementPartitionCall {
         to: table_lookup::of_key(&select.table, &schema, &key)?,
-        op: PartitionOp::Get {
+        op: PartitionRpcOperation::Get {
             key,
             projection: None,
             freshness,

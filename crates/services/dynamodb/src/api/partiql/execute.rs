@@ -16,8 +16,8 @@ use crate::api::items::response::body;
 use crate::api::items::write::consumed;
 use crate::api::partiql::input::{ExecuteStatementInput, shows_old, values};
 use crate::api::partiql::next_token::{NextTokenCodec, SelectPagePosition};
-use crate::api::partiql::select::{SelectOptions, run};
-use crate::api::partiql::write::{StatementWrite, WriteStatementOrigin, check_returning, table};
+use crate::api::partiql::select::{PartiqlSelectOptions, run};
+use crate::api::partiql::write::{PartiqlWriteRequestKind, StatementWrite, check_returning, table};
 
 /// The error message for EXISTS outside a transaction.
 pub(super) const EXISTS_OUTSIDE: &str =
@@ -66,7 +66,7 @@ async fn read_page(
         Some(token) => tokens.read(token)?,
         None => SelectPagePosition::default(),
     };
-    let options = SelectOptions {
+    let options = PartiqlSelectOptions {
         consistent: input.consistent_read,
         limit: input.limit.map(|l| u32::try_from(l).unwrap_or(u32::MAX)),
         from,
@@ -90,7 +90,7 @@ async fn write_item(
     let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let show_old = shows_old(input.return_values_on_condition_check_failure.as_deref());
     let table = table(context, statement.table())?;
-    let write = StatementWrite::plan(table, statement, WriteStatementOrigin::Statement)?;
+    let write = StatementWrite::plan(table, statement, PartiqlWriteRequestKind::Statement)?;
     let admitted = admission::write(context, &write.table, &write.op).await?;
     let calls = context.region.calls.clone();
     let answer = write.call(show_old).make(calls).await?;

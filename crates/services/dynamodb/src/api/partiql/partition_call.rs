@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
+use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::routing::{PartitionCallError, PartitionClient, TableHashPosition};
 
 /// One statement's RPC to a partition.
 #[derive(Debug, Clone)]
 pub(super) struct StatementPartitionCall {
     pub(super) to: TableHashPosition,
-    pub(super) op: PartitionOp,
+    pub(super) op: PartitionRpcOperation,
     /// A read's consistency level; none for a write.
     pub(super) freshness: Option<ReadConsistency>,
 }

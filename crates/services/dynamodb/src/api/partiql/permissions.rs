@@ -1,7 +1,7 @@
 //! The permissions that PartiQL statements need. Source: "IAM security policies with PartiQL" in the DynamoDB developer guide.
 
 use quorate_dynamo_lang::partiql::{
-    AllowedKeyOperators, KeyAccessPlan, PartiqlStatement, ReturningClause, SelectStatement,
+    KeyAccessPlan, PartiqlStatement, ReturningClause, SelectStatement, SingleItemKeyOperators,
     named_item,
 };
 use quorate_dynamo_lang::{Item, KeySchema};
@@ -99,7 +99,7 @@ fn describe(
     match named_item(
         condition,
         keys.attributes().map(|(name, _)| name),
-        AllowedKeyOperators::Equality,
+        SingleItemKeyOperators::Equality,
     ) {
         Some(named) => touched.items.push(named.key),
         None => touched.is_unknown = true,

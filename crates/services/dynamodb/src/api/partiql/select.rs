@@ -1,7 +1,7 @@
 //! Executes a SELECT as key lookups, as queries, or as a full scan.
 
 use quorate_dynamo_lang::partiql::{
-    AllowedKeyOperators, KeyAccessPlan, SelectStatement, SingleItemTarget, named_item, plan_keys,
+    KeyAccessPlan, SelectStatement, SingleItemKeyOperators, SingleItemTarget, named_item, plan_keys,
 };
 use quorate_dynamo_lang::{
     AttributeValue, Condition, DocumentPath, Item, KeyCondition, KeySchema, Projection,
@@ -25,7 +25,7 @@ use crate::model::{HashRange, TableRecord};
 
 /// The request parameters that control how a PartiQL SELECT reads: its consistency, limit and starting position.
 #[derive(Debug, Clone, Default)]
-pub(super) struct SelectOptions {
+pub(super) struct PartiqlSelectOptions {
     pub(super) consistent: Option<bool>,
     /// How many items are read at most.
     pub(super) limit: Option<u32>,
@@ -59,7 +59,7 @@ impl SelectPage {
 pub(super) async fn run(
     context: &RequestContext<'_>,
     select: &SelectStatement,
-    options: SelectOptions,
+    options: PartiqlSelectOptions,
 ) -> Result<SelectPage, ApiError> {
     let table = table_lookup::table(context, &select.table)?;
     let source = source(&table.table.record, select.index.as_deref())?;
@@ -109,7 +109,7 @@ pub(super) fn one_item(
 ) -> Result<SingleItemTarget, ApiError> {
     plan(&select.condition, keys)?;
     let names = keys.attributes().map(|(name, _)| name);
-    named_item(&select.condition, names, AllowedKeyOperators::OneValue)
+    named_item(&select.condition, names, SingleItemKeyOperators::OneValue)
         .filter(|named| named.rest.is_empty() && select.order_by.is_empty())
         .ok_or_else(|| ApiError::validation(unnamed))
 }

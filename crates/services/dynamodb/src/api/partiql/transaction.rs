@@ -24,7 +24,7 @@ use crate::api::items::transaction_coordinator::TransactionAction;
 use crate::api::partiql::input::{ExecuteTransactionInput, shows_old, values};
 use crate::api::partiql::select::one_item;
 use crate::api::partiql::write::{
-    DUPLICATE, StatementWrite, WriteStatementOrigin, existing, returning, table,
+    DUPLICATE, PartiqlWriteRequestKind, StatementWrite, existing, returning, table,
 };
 use crate::routing::TableRoute;
 use crate::transaction_ledger::IdempotencyToken;
@@ -172,7 +172,11 @@ async fn write_all(
     for member in members {
         let show_old = member.show_old;
         let write = member.table.and_then(|table| {
-            StatementWrite::plan(table, member.statement, WriteStatementOrigin::Transaction)
+            StatementWrite::plan(
+                table,
+                member.statement,
+                PartiqlWriteRequestKind::Transaction,
+            )
         });
         reasons.push(match write {
             Ok(write) => {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_dynamo_lang::partiql::{
-    AllowedKeyOperators, PartiqlStatement, ReturningClause, SelectStatement, SingleItemTarget,
+    PartiqlStatement, ReturningClause, SelectStatement, SingleItemKeyOperators, SingleItemTarget,
     named_item,
 };
 use quorate_dynamo_lang::{Condition, Item, KeySchema};
@@ -15,7 +15,7 @@ use crate::api::items::response::refused_write;
 use crate::api::items::table_lookup;
 use crate::api::items::write::check_against;
 use crate::api::partiql::partition_call::StatementPartitionCall;
-use crate::messages::{PartitionOp, PartitionResponse, WriteRejection};
+use crate::messages::{PartitionResponse, PartitionRpcOperation, WriteRejection};
 use crate::routing::{PartitionCallError, TableHashPosition, TableRoute};
 
 /// The single-item write that a PartiQL statement requests, validated against its table.
@@ -38,7 +38,7 @@ impl StatementWrite {
     pub(super) fn plan(
         table: Arc<TableRoute>,
         statement: PartiqlStatement,
-        within: WriteStatementOrigin,
+        within: PartiqlWriteRequestKind,
     ) -> Result<StatementWrite, ApiError> {
         let record = &table.table.record;
         let schema = record.schema();
@@ -47,7 +47,7 @@ impl StatementWrite {
         let inserts = matches!(statement, PartiqlStatement::Insert(_));
         let returning = returning(&statement);
         let op = write_op(statement, &names, within.incomplete_key_message())?;
-        if within == WriteStatementOrigin::Statement {
+        if within == PartiqlWriteRequestKind::Statement {
             let given = match &op {
                 WriteOp::Put { item, .. } => item,
                 other => other.key(),
@@ -72,7 +72,7 @@ impl StatementWrite {
     pub(super) fn call(&self, show_old: bool) -> StatementPartitionCall {
         StatementPartitionCall {
             to: self.to.clone(),
-            op: PartitionOp::Write {
+            op: PartitionRpcOperation::Write {
                 write: Box::new(self.op.clone()),
                 images: self.returning.is_some() || show_old,
             },
@@ -117,21 +117,21 @@ impl StatementWrite {
 pub(super) const DUPLICATE: &str = "Duplicate primary key exists in table";
 /// The kind of request that contains a write. AWS words key errors differently in a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WriteStatementOrigin {
+pub(super) enum PartiqlWriteRequestKind {
     /// The PartiQL statement is in an `ExecuteStatement` or `BatchExecuteStatement` request.
     Statement,
     /// The PartiQL statement is in an `ExecuteTransaction` request.
     Transaction,
 }
 
-impl WriteStatementOrigin {
+impl PartiqlWriteRequestKind {
     /// AWS's error message for a PartiQL write that does not specify the item's full primary key.
     fn incomplete_key_message(self) -> &'static str {
         match self {
-            WriteStatementOrigin::Statement => {
+            PartiqlWriteRequestKind::Statement => {
                 "Where clause does not contain a mandatory equality on all key attributes"
             }
-            WriteStatementOrigin::Transaction => {
+            PartiqlWriteRequestKind::Transaction => {
                 "The provided key element does not match the schema"
             }
         }
@@ -191,7 +191,7 @@ pub(super) fn existing(select: &SelectStatement, names: &[&str]) -> Option<Singl
     let named = named_item(
         &select.condition,
         names.iter().copied(),
-        AllowedKeyOperators::Equality,
+        SingleItemKeyOperators::Equality,
     );
     named.filter(|item| select.index.is_none() && !item.rest.is_empty())
 }
@@ -243,7 +243,7 @@ fn one_item(
     let named = named_item(
         condition,
         names.iter().copied(),
-        AllowedKeyOperators::Equality,
+        SingleItemKeyOperators::Equality,
     )
     .ok_or_else(|| ApiError::validation(unnamed))?;
     match named.doubtful.first() {
@@ -264,7 +264,7 @@ mod tests {
         write_op(
             statement,
             &["pk", "sk"],
-            WriteStatementOrigin::Statement.incomplete_key_message(),
+            PartiqlWriteRequestKind::Statement.incomplete_key_message(),
         )
         .map_err(|e| e.message)
     }
@@ -280,7 +280,7 @@ mod tests {
         ] {
             assert_eq!(
                 op(text).unwrap_err(),
-                WriteStatementOrigin::Statement.incomplete_key_message(),
+                PartiqlWriteRequestKind::Statement.incomplete_key_message(),
                 "{text}"
             );
         }

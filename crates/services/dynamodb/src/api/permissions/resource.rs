@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_base::Arn;
 use quorate_control::{CatalogError, View};
 use quorate_wire::call_permissions::{
-    ExplicitAllowRequirement, OwnerDataToFetch, RequiredPermission,
+    CallerAllowRequirement, OwnerDataToFetch, RequiredPermission,
 };
 use quorate_wire::call_permissions::{Policy, PolicyKind};
 
@@ -50,7 +50,7 @@ pub fn complete(
         needs.extend(
             on_key
                 .into_iter()
-                .map(|need| need.demanding(ExplicitAllowRequirement::AllowIfStrict)),
+                .map(|need| need.demanding(CallerAllowRequirement::AllowIfStrict)),
         );
     }
     Ok(needs)

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_wire::call_permissions::{
-    ExplicitAllowRequirement, OwnerDataToFetch, PolicyKind, RequiredPermission,
+    CallerAllowRequirement, OwnerDataToFetch, PolicyKind, RequiredPermission,
 };
 use quorate_wire::model::OperationEnum;
 use serde_json::Value;
@@ -66,7 +66,7 @@ pub(super) fn needs(
             let backups = RequiredPermission::new(own.action, own.resource + "/backup/*");
             vec![
                 on(context, operation, "*"),
-                backups.demanding(ExplicitAllowRequirement::Sufficient),
+                backups.demanding(CallerAllowRequirement::Sufficient),
             ]
         }
         Op::ListStreams => vec![RequiredPermission::new(
@@ -81,8 +81,8 @@ pub(super) fn needs(
             let name = own.resource.rsplit('/').next().unwrap_or_default();
             let arn = format!("arn:aws:dynamodb::{}:global-table/{name}", context.account);
             let demand = match operation {
-                Op::CreateGlobalTable => ExplicitAllowRequirement::AllowIfStrict,
-                _ => ExplicitAllowRequirement::Sufficient,
+                Op::CreateGlobalTable => CallerAllowRequirement::AllowIfStrict,
+                _ => CallerAllowRequirement::Sufficient,
             };
             let global = RequiredPermission::new(&own.action, arn).demanding(demand);
             vec![own, global]
@@ -149,7 +149,7 @@ pub(super) fn needs(
             if operation == Op::RestoreTableFromBackup {
                 let own = target.for_action("dynamodb:RestoreTableFromBackup");
                 // AWS's reference lists the table, but SAM's policy for restores does without it.
-                needs.push(own.demanding(ExplicitAllowRequirement::NoDeny));
+                needs.push(own.demanding(CallerAllowRequirement::NoDeny));
             }
             needs.extend(FILLING.map(|action| step(&target, action)));
             needs.extend(attaching(
@@ -192,7 +192,7 @@ fn step(table: &RequiredPermission, operation: Op) -> RequiredPermission {
     RequiredPermission::new(format!("dynamodb:{}", operation.name()), &table.resource)
         .in_resource_region()
         .via("dynamodb")
-        .demanding(ExplicitAllowRequirement::AllowIfStrict)
+        .demanding(CallerAllowRequirement::AllowIfStrict)
 }
 
 fn objects(action: &str, prefix: &str) -> RequiredPermission {
@@ -339,7 +339,7 @@ fn replicas(
         for (region, _) in requested(m::GlobalTableWitnessUpdates, verb)? {
             needs.push(
                 there(&format!("{verb}GlobalTableWitness"), region)
-                    .demanding(ExplicitAllowRequirement::AllowIfStrict),
+                    .demanding(CallerAllowRequirement::AllowIfStrict),
             );
         }
     }

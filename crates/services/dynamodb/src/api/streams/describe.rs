@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::StoredRecord;
-use quorate_dynamo_store::{ChangeLogSnapshot, StreamShard};
+use quorate_dynamo_store::{ChangeLogReadView, StreamShard};
 
 use crate::api::constraints::{JsonFields, required, split_subresource_arn};
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::response::{page, present, seconds};
+use crate::api::response_format::{page, present, seconds};
 use crate::api::streams::identifiers::{label, sequence_name, shard_name, stream_arn, view_name};
 use crate::api::tables::key_schema;
 use crate::model::{TableRecord, TableStatus, TableStream, name_of};
@@ -139,7 +139,7 @@ async fn with_extents(
     (
         StoredRecord<TableRecord>,
         TableStream,
-        Vec<ChangeLogSnapshot>,
+        Vec<ChangeLogReadView>,
     ),
     ApiError,
 > {

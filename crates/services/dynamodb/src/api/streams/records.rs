@@ -16,11 +16,11 @@ use crate::api::streams::identifiers::{
 };
 use crate::api::usage_metrics::{RETURNED_BYTES, UsageMetricScope};
 use crate::messages::{
-    ChangeLogRequest, PartitionOp, PartitionResponse, ShardPage, ShardReadRequest,
+    ChangeLogRequest, PartitionResponse, PartitionRpcOperation, ShardPage, ShardReadRequest,
     ShardStartPosition,
 };
 use crate::model::{PartitionNumber, PartitionRecord, TableRecord, TableStream};
-use crate::routing::{PartitionAddress, PartitionCallError};
+use crate::routing::{PartitionCallError, PartitionRequestTarget};
 
 const RECORDS_MAX: usize = 1_000;
 const ITERATOR_TYPES: [&str; 5] = [
@@ -169,8 +169,8 @@ async fn read(
         .region
         .calls
         .send_idempotent(
-            &PartitionAddress::Partition(number),
-            PartitionOp::Changes(ChangeLogRequest::Shard(request)),
+            &PartitionRequestTarget::Partition(number),
+            PartitionRpcOperation::Changes(ChangeLogRequest::Shard(request)),
         )
         .await?
     {

@@ -19,7 +19,7 @@ use crate::api::tables::request::{
     check_attributes, check_billing, check_keys, read_attributes, read_keys, read_tags,
 };
 use crate::api::tables::test_mode_wait::settled;
-use crate::api::tables::validation::{self, IndexValidationContext, ThroughputOwner};
+use crate::api::tables::validation::{self, IndexValidationContext, ThroughputSettingTarget};
 use crate::model::{
     AttributeDefinition, FailedRestore, KeySchemaEntry, TableBillingMode, TableChangeConsumers,
     TableClass, TableNumber, TableNumberCounters, TableRecord, TableStatus,
@@ -119,7 +119,7 @@ impl<'j> CreateTableRequest<'j> {
         };
         let now = UnixMillis::now();
         let throughput = validation::created(
-            ThroughputOwner::Table,
+            ThroughputSettingTarget::Table,
             billing,
             self.provisioned,
             self.on_demand,

@@ -5,14 +5,14 @@ use quorate_dynamo_lang::ScalarType;
 use serde_json::{Map, Value, json};
 
 use crate::api::context::RequestContext;
-use crate::api::response::{present, seconds};
+use crate::api::response_format::{present, seconds};
 use crate::api::streams::{label, stream_arn, view_name};
 use crate::api::tables::replicas;
 use crate::api::tables::validation::{ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE};
 use crate::model::{
     DAY_MS, GlobalSecondaryIndexSpec, IndexNumber, IndexStatus, KeyRole, KeySchemaEntry,
     LocalSecondaryIndexSpec, NewTableDataSource, Projection, TableBillingMode, TableClass,
-    TableRecord, TableStatus, ThroughputSettings,
+    TableOrIndexThroughput, TableRecord, TableStatus,
 };
 
 /// Describes a table.
@@ -83,7 +83,10 @@ pub(super) fn table_description(
 }
 
 /// The effective warm throughput: the requested value, but at least what the billing mode provides.
-pub(super) fn warm_units(billing: TableBillingMode, throughput: &ThroughputSettings) -> (u64, u64) {
+pub(super) fn warm_units(
+    billing: TableBillingMode,
+    throughput: &TableOrIndexThroughput,
+) -> (u64, u64) {
     let (read, write) = match billing {
         TableBillingMode::PayPerRequest => (ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE),
         TableBillingMode::Provisioned => (throughput.read, throughput.write),
@@ -121,7 +124,7 @@ pub(super) fn class_name(class: TableClass) -> &'static str {
 }
 
 /// How often throughput was lowered today (UTC).
-pub(super) fn decreases_today(throughput: &ThroughputSettings, now: UnixMillis) -> u32 {
+pub(super) fn decreases_today(throughput: &TableOrIndexThroughput, now: UnixMillis) -> u32 {
     match throughput.decreased_at {
         Some(at) if at.0 / DAY_MS == now.0 / DAY_MS => throughput.decreases_today,
         _ => 0,
@@ -264,7 +267,7 @@ fn projection(projection: &Projection) -> Value {
     }
 }
 
-fn provisioned(throughput: &ThroughputSettings) -> Value {
+fn provisioned(throughput: &TableOrIndexThroughput) -> Value {
     let mut view = json!({
         "ReadCapacityUnits": throughput.read,
         "WriteCapacityUnits": throughput.write,
@@ -281,13 +284,13 @@ fn provisioned(throughput: &ThroughputSettings) -> Value {
     view
 }
 
-fn warm(billing: TableBillingMode, throughput: &ThroughputSettings) -> Value {
+fn warm(billing: TableBillingMode, throughput: &TableOrIndexThroughput) -> Value {
     let (read, write) = warm_units(billing, throughput);
     json!({ "ReadUnitsPerSecond": read, "WriteUnitsPerSecond": write, "Status": "ACTIVE" })
 }
 
 /// The `OnDemandThroughput` field; -1 means no limit, as at AWS.
-fn on_demand(throughput: &ThroughputSettings) -> Option<Value> {
+fn on_demand(throughput: &TableOrIndexThroughput) -> Option<Value> {
     let read = throughput.on_demand_read_max;
     let write = throughput.on_demand_write_max;
     if read.is_none() && write.is_none() {

@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::api::constraints::JsonRequestBody;
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::tables::backups::export_import::{EXPORTS, IMPORTS};
+use crate::api::tables::backups::export_import_common::{EXPORTS, IMPORTS};
 use crate::api::tables::backups::{continuous, export, import, on_demand, restore};
 use crate::api::tables::{
     contributor_insights, create, delete, describe_and_list, kinesis, limits_and_endpoints, policy,

@@ -35,9 +35,9 @@ fn table(status: TableStatus) -> TableRecord {
         last_index: IndexNumber(0),
         billing: TableBillingMode::Provisioned,
         on_demand_since: None,
-        throughput: ThroughputSettings {
+        throughput: TableOrIndexThroughput {
             read: 6000,
-            ..ThroughputSettings::default()
+            ..TableOrIndexThroughput::default()
         },
         class: TableClass::Standard,
         class_changed_at: None,
@@ -64,7 +64,7 @@ fn index(number: u16, status: IndexStatus) -> GlobalSecondaryIndexSpec {
         status,
         backfilling: false,
         fill: Default::default(),
-        throughput: ThroughputSettings::default(),
+        throughput: TableOrIndexThroughput::default(),
     }
 }
 
@@ -100,7 +100,7 @@ impl ControllerFixture {
         self.catalog.view().list().unwrap()
     }
 
-    fn decide(&self) -> PlannedTableChanges {
+    fn decide(&self) -> TableControllerPlan {
         let partitions = self.partitions();
         let placement = ReplicaPlacer::new(&self.alive, partitions.iter().map(|p| &p.record));
         let table = self.table().unwrap();

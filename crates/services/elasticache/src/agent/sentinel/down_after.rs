@@ -4,7 +4,7 @@ use quorate_control::StoredRecord;
 use quorate_engines::redis::RedisClient;
 use quorate_engines::sentinel::{BUSY_MAX_MS, DEAD_AFTER_MS, DOWN_AFTER_MS, SentinelPrimaryStatus};
 
-use super::supervisor::seen;
+use super::monitor_reconciler::seen;
 use crate::agent::dead_or_busy::ServerDeathEvidence;
 use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::reconcile_loop::ReconcileError;

@@ -4,9 +4,9 @@
 //! Invariant: a Sentinel's choice of primary is recorded only when its configuration epoch is above the record's `elected`.
 
 mod down_after;
+mod monitor_reconciler;
 mod peers;
 mod process;
 mod replica_fencing;
-mod supervisor;
 
-pub(crate) use supervisor::run_sentinels;
+pub(crate) use monitor_reconciler::run_sentinels;

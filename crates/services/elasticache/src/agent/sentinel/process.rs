@@ -12,7 +12,7 @@ use quorate_engines::sentinel::{RunningSentinel, SentinelConfig, SentinelServer}
 
 use crate::agent::marker_file::MemberMarkerFile;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::agent::sentinel::supervisor::SentinelSupervisor;
+use crate::agent::sentinel::monitor_reconciler::SentinelSupervisor;
 use crate::model::{NodeSentinelAddresses, RegionSentinelPasswords};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);

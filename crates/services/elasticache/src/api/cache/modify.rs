@@ -5,8 +5,8 @@
 
 use quorate_control::StoredRecord;
 
+use crate::api::cache::create_parameters::require_family;
 use crate::api::cache::log_delivery;
-use crate::api::cache::request::require_family;
 use crate::api::engines::{self, AvailableEngines};
 use crate::api::request_params::table_of;
 use crate::api::{

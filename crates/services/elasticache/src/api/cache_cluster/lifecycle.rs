@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_control::{Txn, retry};
 use quorate_wire::marker_pagination::MarkerPageRequest;
-use quorate_wire::query::QueryError;
+use quorate_wire::query::QueryParseError;
 
 use crate::api::cache::{CacheClusterRef, CacheInventory};
 use crate::api::cache_cluster::xml;
@@ -50,7 +50,7 @@ pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
     let given = context.params.texts("CacheNodeIdsToReboot", "CacheNodeId");
     let nodes = given
         .filter(|nodes| !nodes.is_empty())
-        .ok_or_else(|| QueryError::Missing(String::from("CacheNodeIdsToReboot")))?;
+        .ok_or_else(|| QueryParseError::Missing(String::from("CacheNodeIdsToReboot")))?;
     let name = context.params.required("CacheClusterId")?;
     retry(|| async {
         let caches = CacheInventory::read(context).await?;

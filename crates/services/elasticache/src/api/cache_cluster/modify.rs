@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{UnixMillis, ZoneName};
-use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn, retry};
+use quorate_control::{Endpoint, RelayedProtocol, StoredRecord, Txn, retry};
 
 use crate::api::cache::{
     CacheClusterRef, CacheInventory, change_settings, change_waiting, finish, reserve, zones_of,
@@ -14,7 +14,7 @@ use crate::api::cache_cluster::xml;
 use crate::api::{Reply, RequestContext, Result, refused, validation};
 use crate::decide::endpoints::member_endpoint_id;
 use crate::model::{
-    Cache, CacheKind, MemberNumber, PendingNodeChange, QueuedCacheOperation, ShardMember,
+    Cache, CacheKind, MemberNumber, PendingMemcachedNodeChange, QueuedCacheOperation, ShardMember,
     ShardNumber,
 };
 
@@ -98,7 +98,7 @@ fn change_nodes(
         return Ok(txn);
     }
     if !context.params.flag("ApplyImmediately")? {
-        cache.pending.nodes = Some(PendingNodeChange { add, remove: going });
+        cache.pending.nodes = Some(PendingMemcachedNodeChange { add, remove: going });
         return Ok(txn);
     }
     cache.settings.replicas = u16::try_from(wanted - 1).unwrap_or(0);
@@ -134,7 +134,7 @@ fn added_nodes(
         let shard = cache.topology.shards.entry(SHARD).or_default();
         shard.last_member += 1;
         let number = MemberNumber(shard.last_member);
-        let endpoint = Endpoint::without_targets(at, EndpointProtocol::Memcached);
+        let endpoint = Endpoint::without_targets(at, RelayedProtocol::Memcached);
         txn = txn.insert(&member_endpoint_id(&stored.id, SHARD, number), &endpoint);
         let member = ShardMember::requested(at, zones.get(nth).cloned(), UnixMillis::now());
         add.insert(number, member);

@@ -6,7 +6,7 @@ use quorate_wire::marker_pagination::MarkerPageRequest;
 use crate::api::cache::CacheInventory;
 use crate::api::replication_group::xml;
 use crate::api::{ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, snapshot};
-use crate::model::{Cache, CacheStatus, DesiredCacheState, QueuedCacheOperation, ShardNumber};
+use crate::model::{Cache, CacheRunIntent, CacheStatus, QueuedCacheOperation, ShardNumber};
 
 /// `DescribeReplicationGroups`.
 pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
@@ -80,7 +80,7 @@ pub(crate) async fn deleted(
         }
     };
     let mut cache = stored.record.clone();
-    cache.desired = DesiredCacheState::Deleted { final_snapshot };
+    cache.desired = CacheRunIntent::Deleted { final_snapshot };
     cache.status = CacheStatus::Deleting;
     Ok((txn, cache))
 }
@@ -156,7 +156,7 @@ pub(crate) async fn commit(
     stored: &StoredRecord<Cache>,
     cache: Cache,
 ) -> Result<StoredRecord<Cache>> {
-    if cache.desired == DesiredCacheState::Running {
+    if cache.desired == CacheRunIntent::Running {
         context.require_key(&cache.settings)?;
     }
     let revision = context.commit(txn.replace(stored, &cache)).await?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{UnixMillis, ZoneName};
-use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn, retry};
+use quorate_control::{Endpoint, RelayedProtocol, StoredRecord, Txn, retry};
 use quorate_wire::tags::read_tags;
 
 use crate::api::cache::{CacheClusterRef, CacheInventory, reserve};
@@ -176,7 +176,7 @@ pub(super) fn add_member(
     let mut member = ShardMember::requested(at, zone, UnixMillis::now());
     member.cluster_id = cluster_id;
     shard.members.insert(number, member);
-    let endpoint = Endpoint::without_targets(at, EndpointProtocol::Opaque);
+    let endpoint = Endpoint::without_targets(at, RelayedProtocol::Opaque);
     Ok(txn.insert(&member_endpoint_id(id, shard_number, number), &endpoint))
 }
 

@@ -13,7 +13,7 @@ use crate::api::{
 };
 use crate::events::add_event;
 use crate::model::{
-    Cache, CacheStatus, DesiredCacheState, QueuedCacheOperation, Snapshot, SnapshotTrigger,
+    Cache, CacheRunIntent, CacheStatus, QueuedCacheOperation, Snapshot, SnapshotTrigger,
 };
 
 /// `DescribeServerlessCaches`.
@@ -108,7 +108,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
             final_snapshot = Some(id);
         }
         let cache = Cache {
-            desired: DesiredCacheState::Deleted { final_snapshot },
+            desired: CacheRunIntent::Deleted { final_snapshot },
             status: CacheStatus::Deleting,
             ..stored.record.clone()
         };

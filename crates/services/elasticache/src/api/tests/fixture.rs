@@ -11,7 +11,7 @@ use quorate_base::AccountId;
 use quorate_control::{Catalog, Endpoint, EndpointAddress, EndpointAllocator, StoredRecord, Txn};
 use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
-use crate::api::{ElastiCacheRegion, elasticache_service};
+use crate::api::{ElastiCacheApiDependencies, elasticache_service};
 use crate::model::{
     Cache, CacheEngine, CacheStatus, HostEngineList, InstalledCacheVersion, MemberLifecycleState,
 };
@@ -126,7 +126,7 @@ impl ApiFixture {
     }
 
     pub(super) fn over(catalog: Catalog, cluster_mode: bool) -> ApiFixture {
-        let region = ElastiCacheRegion {
+        let region = ElastiCacheApiDependencies {
             name: "us-east-1".parse().unwrap(),
             zones: ZONES.iter().map(|zone| zone.parse().unwrap()).collect(),
             catalog: catalog.clone(),

@@ -4,7 +4,7 @@ mod refusals;
 
 use super::fixture::{ApiFixture, GROUP};
 use crate::model::{
-    CacheEngine, CacheStatus, ClientAuth, DesiredCacheState, MemberNumber, QueuedCacheOperation,
+    CacheEngine, CacheRunIntent, CacheStatus, ClientAuth, MemberNumber, QueuedCacheOperation,
     ShardNumber,
 };
 
@@ -311,7 +311,7 @@ async fn after_deletion_the_next_answer_says_deleting() {
     assert_eq!(answer.text("ReplicationGroup/Status"), Some("deleting"));
     let desired = world.cache("shop").await.desired;
     let final_snapshot = Some(String::from("last"));
-    assert_eq!(desired, DesiredCacheState::Deleted { final_snapshot });
+    assert_eq!(desired, CacheRunIntent::Deleted { final_snapshot });
     let snapshot = world.ok("Action=DescribeSnapshots&SnapshotName=last").await;
     assert_eq!(snapshot.text("Snapshot/SnapshotStatus"), Some("creating"));
     world

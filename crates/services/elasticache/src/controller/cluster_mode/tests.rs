@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
 use quorate_base::NodeId;
-use quorate_control::{Catalog, NodeRoster, NodeSession, NodeSessions, Txn};
+use quorate_control::{Catalog, NodeRoster, NodeSessionStatus, NodeSessions, Txn};
 
 use super::*;
 use crate::controller::ControllerConfig;
@@ -102,11 +102,11 @@ impl ClusterModeFixture {
         let txn = Txn::new().insert("c", &self.cache);
         catalog.commit(txn).await.unwrap();
         let stored = catalog.read::<Cache>("c").await.unwrap().unwrap();
-        let mut sessions: BTreeMap<NodeId, NodeSession> = BTreeMap::new();
+        let mut sessions: BTreeMap<NodeId, NodeSessionStatus> = BTreeMap::new();
         for (number, shard) in &self.cache.topology.shards {
             for (member, record) in &shard.members {
                 let node = record.node.clone().unwrap();
-                let session = sessions.entry(node.clone()).or_insert(NodeSession {
+                let session = sessions.entry(node.clone()).or_insert(NodeSessionStatus {
                     node,
                     alive: true,
                     ended_ms: None,

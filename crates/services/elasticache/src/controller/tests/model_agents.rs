@@ -20,7 +20,7 @@ impl ModelAgents {
     pub(super) fn pass(&mut self, cache: &mut Cache, now: UnixMillis) {
         let is_deleted = matches!(
             cache.desired,
-            DesiredCacheState::Deleted {
+            CacheRunIntent::Deleted {
                 final_snapshot: None
             }
         );

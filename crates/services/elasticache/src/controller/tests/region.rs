@@ -120,7 +120,7 @@ impl TestRegion {
             let watch = serde_json::to_vec(&watch).unwrap();
             observed.insert(WATCH_KEY.to_owned(), watch.into());
             observed.retain(|_, _| !self.has_new_leader);
-            NodeSession {
+            NodeSessionStatus {
                 alive: !self.away.contains_key(&node),
                 node,
                 ended_ms: None,

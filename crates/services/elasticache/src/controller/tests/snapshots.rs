@@ -15,7 +15,7 @@ async fn with_snapshot(is_last: bool) -> TestRegion {
         if is_last {
             let final_snapshot = Some(name);
             cache.status = CacheStatus::Deleting;
-            cache.desired = DesiredCacheState::Deleted { final_snapshot };
+            cache.desired = CacheRunIntent::Deleted { final_snapshot };
         } else {
             cache.status = CacheStatus::Snapshotting;
             cache
@@ -77,7 +77,7 @@ async fn a_snapshot_is_taken_from_a_replica_and_ends_its_order() {
 async fn a_cache_goes_after_its_last_snapshot_and_stays_when_that_fails() {
     let region = with_snapshot(true).await;
     note_taken(&region, true).await;
-    let gone = DesiredCacheState::Deleted {
+    let gone = CacheRunIntent::Deleted {
         final_snapshot: None,
     };
     assert_eq!(region.cache().await.record.desired, gone);
@@ -86,7 +86,7 @@ async fn a_cache_goes_after_its_last_snapshot_and_stays_when_that_fails() {
     note_taken(&region, false).await;
     let cache = region.cache().await.record;
     assert_eq!(snapshot_status(&region).await, SnapshotStatus::Failed);
-    assert_eq!(cache.desired, DesiredCacheState::Running);
+    assert_eq!(cache.desired, CacheRunIntent::Running);
     assert_eq!(cache.status, CacheStatus::Available);
     let events = region.catalog.view().list::<Event>().unwrap();
     let reported = |e: &StoredRecord<Event>| {

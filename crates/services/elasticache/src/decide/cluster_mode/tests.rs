@@ -8,8 +8,8 @@ use crate::model::PlannedSwitchover;
 
 /// A test Redis Cluster of two shards with two nodes each, whose servers all report the same `CLUSTER NODES`. Written as
 /// shard/node, the nodes 1/1, 1/2, 2/1 and 2/2 have the fixture's addresses 1, 2, 11 and 12.
-struct TestRedisCluster {
-    topology: CacheTopology,
+struct RedisClusterDecisionFixture {
+    topology: CacheShardLayout,
     nodes: Vec<RedisClusterNode>,
     own: (u16, u16),
     forming: bool,
@@ -54,9 +54,9 @@ fn node(shard: u16, member: u16) -> RedisClusterNode {
     }
 }
 
-impl TestRedisCluster {
-    fn new(own: (u16, u16)) -> TestRedisCluster {
-        let mut topology = CacheTopology::default();
+impl RedisClusterDecisionFixture {
+    fn new(own: (u16, u16)) -> RedisClusterDecisionFixture {
+        let mut topology = CacheShardLayout::default();
         for number in 1..=2 {
             let mut shard = fixture::cache(2).topology.shards[&ShardNumber(1)].clone();
             for (member, record) in &mut shard.members {
@@ -67,7 +67,7 @@ impl TestRedisCluster {
             topology.shards.insert(ShardNumber(number), shard);
         }
         let nodes = [(1, 1), (1, 2), (2, 1), (2, 2)].map(|(shard, member)| node(shard, member));
-        TestRedisCluster {
+        RedisClusterDecisionFixture {
             topology,
             nodes: nodes.into(),
             own,
@@ -80,8 +80,11 @@ impl TestRedisCluster {
         }
     }
 
-    fn with(own: (u16, u16), change: impl FnOnce(&mut TestRedisCluster)) -> TestRedisCluster {
-        let mut world = TestRedisCluster::new(own);
+    fn with(
+        own: (u16, u16),
+        change: impl FnOnce(&mut RedisClusterDecisionFixture),
+    ) -> RedisClusterDecisionFixture {
+        let mut world = RedisClusterDecisionFixture::new(own);
         change(&mut world);
         world
     }
@@ -119,7 +122,7 @@ impl TestRedisCluster {
     }
 }
 
-fn fresh(world: &mut TestRedisCluster, shard: u16, member: u16) {
+fn fresh(world: &mut RedisClusterDecisionFixture, shard: u16, member: u16) {
     let node = world.node(shard, member);
     node.slots.clear();
     node.leads = true;
@@ -130,7 +133,7 @@ fn fresh(world: &mut TestRedisCluster, shard: u16, member: u16) {
 #[test]
 fn members_that_are_what_the_record_says_do_nothing() {
     for own in [(1, 1), (1, 2), (2, 1), (2, 2)] {
-        let world = TestRedisCluster::new(own);
+        let world = RedisClusterDecisionFixture::new(own);
         assert_eq!(world.step(), None, "{own:?}");
         assert!(world.ask(is_formed), "{own:?}");
     }
@@ -138,7 +141,7 @@ fn members_that_are_what_the_record_says_do_nothing() {
 
 #[test]
 fn a_primary_takes_an_epoch_of_its_own_then_meets_all_then_takes_slots() {
-    let mut world = TestRedisCluster::with((2, 1), |w| {
+    let mut world = RedisClusterDecisionFixture::with((2, 1), |w| {
         w.forming = true;
         for (shard, member) in [(1, 1), (1, 2), (2, 1), (2, 2)] {
             fresh(w, shard, member);
@@ -168,7 +171,7 @@ fn a_primary_takes_an_epoch_of_its_own_then_meets_all_then_takes_slots() {
 #[test]
 fn slots_are_not_taken_while_somebody_has_them_or_may_not_have_said_so() {
     let lost = |known_ms| {
-        TestRedisCluster::with((1, 1), |w| {
+        RedisClusterDecisionFixture::with((1, 1), |w| {
             fresh(w, 1, 1);
             w.known_ms = known_ms;
         })
@@ -186,27 +189,29 @@ fn slots_are_not_taken_while_somebody_has_them_or_may_not_have_said_so() {
 
 #[test]
 fn a_fresh_replica_follows_its_shards_primary_and_a_stray_one_comes_back() {
-    let fresh = TestRedisCluster::with((2, 2), |w| fresh(w, 2, 2));
+    let fresh = RedisClusterDecisionFixture::with((2, 2), |w| fresh(w, 2, 2));
     assert_eq!(fresh.step(), Some(ClusterModeStep::Follow(id(2, 1))));
-    let stray = TestRedisCluster::with((2, 2), |w| w.node(2, 2).follows = Some(id(1, 2)));
+    let stray =
+        RedisClusterDecisionFixture::with((2, 2), |w| w.node(2, 2).follows = Some(id(1, 2)));
     assert_eq!(stray.step(), Some(ClusterModeStep::Follow(id(2, 1))));
-    let turned = TestRedisCluster::with((2, 2), |w| w.node(2, 2).follows = Some(id(1, 1)));
+    let turned =
+        RedisClusterDecisionFixture::with((2, 2), |w| w.node(2, 2).follows = Some(id(1, 1)));
     assert_eq!(turned.step(), None, "it follows somebody with slots");
-    let away = TestRedisCluster::with((2, 2), |w| {
+    let away = RedisClusterDecisionFixture::with((2, 2), |w| {
         fresh_at(w);
         w.node(2, 1).failed = true;
     });
     assert_eq!(away.step(), None, "nobody to follow");
 }
 
-fn fresh_at(world: &mut TestRedisCluster) {
+fn fresh_at(world: &mut RedisClusterDecisionFixture) {
     fresh(world, 2, 2);
 }
 
 #[test]
 fn an_election_is_written_once_and_only_when_it_is_news() {
     let elected = |epoch| {
-        TestRedisCluster::with((1, 2), |w| {
+        RedisClusterDecisionFixture::with((1, 2), |w| {
             w.shard(1).elected = 4;
             let node = w.node(1, 2);
             (node.leads, node.follows) = (true, None);
@@ -217,7 +222,7 @@ fn an_election_is_written_once_and_only_when_it_is_news() {
     };
     assert_eq!(elected(5).step(), Some(ClusterModeStep::Elected(5)));
     assert_eq!(elected(4).step(), None, "the epoch of an older election");
-    let empty = TestRedisCluster::with((1, 2), |w| {
+    let empty = RedisClusterDecisionFixture::with((1, 2), |w| {
         fresh(w, 1, 2);
         w.node(1, 2).config_epoch = 9;
     });
@@ -231,7 +236,7 @@ fn an_election_is_written_once_and_only_when_it_is_news() {
 #[test]
 fn who_is_gone_is_forgotten_but_not_with_slots_that_nobody_can_take() {
     let stranger = |slots: Vec<(u16, u16)>, failed| {
-        TestRedisCluster::with((1, 2), |w| {
+        RedisClusterDecisionFixture::with((1, 2), |w| {
             let mut gone = node(1, 1);
             gone.id = RedisClusterNodeId::parse(&"f".repeat(40)).unwrap();
             gone.address = Some(fixture::at(99));
@@ -253,14 +258,14 @@ fn who_is_gone_is_forgotten_but_not_with_slots_that_nobody_can_take() {
     let mut unled = stranger(vec![(0, HALF)], true);
     unled.node(1, 1).failed = true;
     assert_eq!(unled.step(), None);
-    let down = TestRedisCluster::with((1, 2), |w| w.node(2, 1).linked = false);
+    let down = RedisClusterDecisionFixture::with((1, 2), |w| w.node(2, 1).linked = false);
     assert_eq!(down.step(), None, "a member is down, not gone");
 }
 
 #[test]
 fn a_replica_leads_when_it_is_named_and_its_primary_is_lost_or_on_request_without_loss() {
     let named = |lost| {
-        TestRedisCluster::with((1, 2), |w| {
+        RedisClusterDecisionFixture::with((1, 2), |w| {
             w.shard(1).takeover = Some(MemberNumber(2));
             w.node(1, 1).suspected = lost;
         })
@@ -271,7 +276,7 @@ fn a_replica_leads_when_it_is_named_and_its_primary_is_lost_or_on_request_withou
     anew.is_whole = false;
     assert_eq!(anew.step(), None, "it may lack something");
     let reported = |linked, promoting| {
-        TestRedisCluster::with((1, 2), |w| {
+        RedisClusterDecisionFixture::with((1, 2), |w| {
             w.shard(1).coordinated = Some(PlannedSwitchover {
                 to: MemberNumber(2),
                 released: BTreeSet::new(),
@@ -291,7 +296,7 @@ fn a_replica_leads_when_it_is_named_and_its_primary_is_lost_or_on_request_withou
         None,
         "it was told a moment ago"
     );
-    let test = |own| TestRedisCluster::with(own, |w| w.test_failover = true).step();
+    let test = |own| RedisClusterDecisionFixture::with(own, |w| w.test_failover = true).step();
     assert_eq!(test((1, 2)), Some(ClusterModeStep::TestFailover));
     assert_eq!(test((1, 1)), None);
 }
@@ -299,7 +304,7 @@ fn a_replica_leads_when_it_is_named_and_its_primary_is_lost_or_on_request_withou
 #[test]
 fn slots_go_to_who_is_to_have_them_an_open_one_first_and_the_end_is_written() {
     let range = |first, last| Some(vec![SlotRange { first, last }]);
-    let mut world = TestRedisCluster::with((1, 1), |w| {
+    let mut world = RedisClusterDecisionFixture::with((1, 1), |w| {
         w.shard(1).slots_wanted = range(0, HALF - 2);
         w.shard(2).slots_wanted = range(HALF - 1, SLOTS - 1);
     });
@@ -325,7 +330,7 @@ fn slots_go_to_who_is_to_have_them_an_open_one_first_and_the_end_is_written() {
 #[test]
 fn a_slot_that_all_others_gave_away_is_taken_whoever_seems_to_have_it() {
     let all = |first, last| vec![SlotRange { first, last }];
-    let mut world = TestRedisCluster::with((2, 1), |w| {
+    let mut world = RedisClusterDecisionFixture::with((2, 1), |w| {
         w.shard(1).slots_wanted = Some(all(0, HALF - 2));
         w.shard(2).slots_wanted = Some(all(HALF - 1, SLOTS - 1));
     });
@@ -337,7 +342,7 @@ fn a_slot_that_all_others_gave_away_is_taken_whoever_seems_to_have_it() {
 
 #[test]
 fn a_crashed_primary_waits_for_an_election_and_a_named_successor() {
-    let mut world = TestRedisCluster::new((1, 1));
+    let mut world = RedisClusterDecisionFixture::new((1, 1));
     let shard = world.shard(1).clone();
     let wait = |shard: &Shard, own, may_lack, down_ms| {
         wait_to_start(shard, MemberNumber(own), false, may_lack, down_ms).is_some()
@@ -359,7 +364,7 @@ fn a_crashed_primary_waits_for_an_election_and_a_named_successor() {
 
 #[test]
 fn a_stopped_primary_has_a_successor_once_the_record_has_a_later_election() {
-    let mut world = TestRedisCluster::new((1, 1));
+    let mut world = RedisClusterDecisionFixture::new((1, 1));
     let shard = world.shard(1);
     shard.elected = 6;
     let lead = |epoch, has_slots| NodesConfPrimaryState { epoch, has_slots };
@@ -375,7 +380,7 @@ fn a_stopped_primary_has_a_successor_once_the_record_has_a_later_election() {
 /// A deposed primary's last gossip from its successor may predate the failover. In its view, the shard's slots then have no owner.
 #[test]
 fn a_replica_that_knows_no_owner_of_its_slots_has_its_role_and_takes_over() {
-    let mut world = TestRedisCluster::new((1, 2));
+    let mut world = RedisClusterDecisionFixture::new((1, 2));
     let primary = world.node(1, 1);
     primary.leads = false;
     primary.failed = true;
@@ -388,8 +393,8 @@ fn a_replica_that_knows_no_owner_of_its_slots_has_its_role_and_takes_over() {
 
 #[test]
 fn a_replaced_primary_leads_again_only_when_it_is_named_and_its_successor_is_lost() {
-    let replaced = |change: fn(&mut TestRedisCluster)| {
-        let world = TestRedisCluster::with((1, 1), |w| {
+    let replaced = |change: fn(&mut RedisClusterDecisionFixture)| {
+        let world = RedisClusterDecisionFixture::with((1, 1), |w| {
             let own = w.node(1, 1);
             (own.leads, own.follows) = (false, Some(id(1, 2)));
             own.slots.clear();

@@ -14,7 +14,8 @@ use crate::decide::cluster_takeover::{ReportsByShard, decide_takeover};
 use crate::decide::data_completeness::{becomes_whole, copied_epoch, may_lack};
 use crate::decide::fixture;
 use crate::model::{
-    CacheTopology, MemberNumber, MemberReport, ReportedEngineState, Shard, ShardNumber, SlotRange,
+    CacheShardLayout, MemberNumber, MemberReport, ReportedEngineState, Shard, ShardNumber,
+    SlotRange,
 };
 use crate::simulated::data::{self, MEMBERS, SimulatedEngineData, number};
 use crate::simulated::host::{SimulatedHost, SimulatedMemberFault};
@@ -50,7 +51,7 @@ struct SimulatedClusterAgent {
     promoted_at: Option<u64>,
     next_poll: u64,
     /// The agent's last view of the catalog record.
-    seen: CacheTopology,
+    seen: CacheShardLayout,
     /// The simulated agent's latest status report, and when the controller last heard from it.
     last_report: Option<MemberReport>,
     heard: u64,
@@ -60,7 +61,7 @@ pub(in crate::simulated) struct ClusterModeSimulation {
     rng: StdRng,
     now: u64,
     broken: InjectedClusterBug,
-    topology: CacheTopology,
+    topology: CacheShardLayout,
     servers: SimulatedRedisCluster,
     agents: Vec<SimulatedClusterAgent>,
     ledger: SimulationHistory,

@@ -8,7 +8,7 @@ use quorate_base::UnixMillis;
 use super::agent::SimulatedGroupAgent;
 use super::reconcile::sentinel_reply;
 use super::sentinels::{self, SimulatedSentinel};
-use crate::decide::endpoints::EndpointTargetState;
+use crate::decide::endpoints::ObservedServerState;
 use crate::decide::failover::decide_replacement_primary;
 use crate::decide::fixture;
 use crate::decide::status_transitions::unsettled;
@@ -201,11 +201,11 @@ impl SentinelGroupSimulation {
             let at = MemberNumber(number(member));
             let report = reports.get(&at).filter(|_| is_alive(member));
             let unseen = if is_alive(member) {
-                EndpointTargetState::Down
+                ObservedServerState::Down
             } else {
-                EndpointTargetState::Away
+                ObservedServerState::Away
             };
-            ((SHARD, at), report.map_or(unseen, EndpointTargetState::of))
+            ((SHARD, at), report.map_or(unseen, ObservedServerState::of))
         };
         let sights = (0..MEMBERS).map(sight).collect();
         let all_answer = (0..MEMBERS).all(is_alive);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, Txn};
 use quorate_policy::{GlobalConditionContext, RequiredPermission};
-use quorate_wire::error::ApiListenerError;
+use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 
 use crate::{
@@ -66,7 +66,7 @@ impl TestClient {
     /// Authenticates this client's key. An error is AWS's error code.
     pub(super) fn caller(&self) -> Result<AuthenticatedCaller, &'static str> {
         let found = self.gate.directory.find(&self.key, self.token.as_deref());
-        let key = found.map_err(|error| ApiListenerError::from(error).code)?;
+        let key = found.map_err(|error| ApiRequestRejection::from(error).code)?;
         Ok(AuthenticatedCaller {
             key,
             source: None,

@@ -3,4 +3,4 @@
 mod authorization;
 mod client;
 mod sessions;
-mod users;
+mod user_permissions;

@@ -8,7 +8,7 @@ use quorate_rds::clusters::model::{
     Cluster, ClusterEndpoints, ClusterSettings, ClusterStatus, ClusterUpgradeHistory,
     PendingClusterChanges,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::ClientAccessLevel;
 use quorate_rds::model::{DesiredInstanceState, Instance, Tag, id_of_cluster};
@@ -23,12 +23,12 @@ use crate::instance::{iam_auth, time_windows, validation};
 use crate::master_secret::NewMasterSecret;
 use crate::request_params::AURORA_CLUSTERS;
 use crate::{
-    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, restore_upgrade,
-    stored_options, subnet_group,
+    HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier,
+    restore_upgrade, stored_option_checks, subnet_group,
 };
 
 /// `CreateDBCluster`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     if let Some(source) = params.text("ReplicationSourceIdentifier") {
         return create_replica(context, source).await;
@@ -48,7 +48,7 @@ pub(crate) async fn insert<F: Future<Output = Result<Txn>>>(
     id: &str,
     cluster: &Cluster,
     begin: impl Fn() -> F,
-) -> Reply {
+) -> HandlerResult {
     if cluster.settings.storage_encrypted
         && let Some(why) = quorate_folders::refusal(context.catalog().view())?
     {
@@ -61,7 +61,7 @@ pub(crate) async fn insert<F: Future<Output = Result<Txn>>>(
             .require_absent::<Instance>(&id_of_cluster(id));
         let group = parameter_group::named(context, &cluster.settings.parameter_group).await?;
         let (_, _, subnets) = subnet_group::find(context, &cluster.settings.subnet_group).await?;
-        let txn = transitions::insertion(txn.hold(&group.stored).hold(&subnets), id, cluster);
+        let txn = record_changes::insertion(txn.hold(&group.stored).hold(&subnets), id, cluster);
         let txn = endpoint_allocation::claim_of_cluster(context, txn, id, cluster).await?;
         context.commit(txn).await?;
         Ok(vec![xml::db_cluster(context, id, cluster)])
@@ -186,7 +186,7 @@ pub(crate) async fn complete(
     settings.parameter_group = group.name;
     iam_auth::check(context, version).await?;
     settings.port_asked = validation::port(params, "Port")?.unwrap_or(settings.port_asked);
-    stored_options::change(context, engine, &mut settings.recorded)?;
+    stored_option_checks::change(context, engine, &mut settings.recorded)?;
     serverless::change(context, settings).await?;
     time_windows::change(context, settings)
 }

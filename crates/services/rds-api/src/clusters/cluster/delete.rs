@@ -1,20 +1,20 @@
 //! `DeleteDBCluster`.
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesiredState};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::model::{Cluster, ClusterMemberRunIntent, ClusterStatus};
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{DesiredInstanceState, InstanceStatus, KmsKeyLock};
 
 use crate::clusters::cluster::{find, xml};
 use crate::clusters::restore::replicas_of;
 use crate::clusters::snapshot;
 use crate::global::require_no_member;
-use crate::{RdsError, Reply, RequestContext, Result, refused};
+use crate::{HandlerResult, RdsError, RequestContext, Result, refused};
 
 const SNAPSHOT: &str = "FinalDBSnapshotIdentifier";
 
 /// `DeleteDBCluster`. The final snapshot is taken once the members are deleted, and the cluster is removed after it.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = params.required("DBClusterIdentifier")?;
     let skip_snapshot = params.flag("SkipFinalSnapshot")?;
@@ -34,7 +34,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
         if let Some(name) = snapshot {
             (_, _, txn) = snapshot::intent(context, &stored, (SNAPSHOT, name), &[], true).await?;
         }
-        let txn = transitions::change_in(txn, &stored, &cluster);
+        let txn = record_changes::change_in(txn, &stored, &cluster);
         context.commit(txn).await?;
         Ok(vec![xml::db_cluster(context, &stored.id, &cluster)])
     })
@@ -82,12 +82,12 @@ pub(crate) fn deleted(
     // Delete auto scaling's readers with the cluster: a CloudFormation stack does not know them, and could not delete them first.
     let goes = |name: &str| with_members || name.starts_with("application-autoscaling-");
     for (_, member) in cluster.members.iter_mut().filter(|(name, _)| goes(name)) {
-        member.desired = MemberDesiredState::Deleted;
+        member.desired = ClusterMemberRunIntent::Deleted;
         member.status = InstanceStatus::Deleting;
         member.order = None;
     }
     let mut members = cluster.members.values();
-    if members.any(|member| member.desired != MemberDesiredState::Deleted) {
+    if members.any(|member| member.desired != ClusterMemberRunIntent::Deleted) {
         return Err(RdsError::InvalidClusterState(String::from(
             "Cluster cannot be deleted, it still contains DB instances in non-deleting state.",
         )));

@@ -12,8 +12,8 @@ use crate::clusters::backup_records::ClusterBackupRecords;
 use crate::clusters::cluster::{id_of, xml};
 use crate::clusters::multi_az;
 use crate::filter::DescribeFilters;
-use crate::instance::DatabaseInventory;
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::instance::RegionDatabaseRecords;
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 const FILTERS: [&str; 5] = [
     "clone-group-id",
@@ -24,7 +24,7 @@ const FILTERS: [&str; 5] = [
 ];
 
 /// A cluster as the API shows it, with the attributes that filters match.
-struct ClusterView {
+struct DescribedCluster {
     id: String,
     resource_id: String,
     engine: String,
@@ -33,7 +33,7 @@ struct ClusterView {
 }
 
 /// `DescribeDBClusters`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let page = MarkerPageRequest::read(&context.params)?;
     let filters = DescribeFilters::read(&context.params, &FILTERS)?;
     let mut listed = of_aurora(context).await?;
@@ -60,7 +60,7 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     Ok(page.into_result("DBClusters", |cluster| cluster.element))
 }
 
-async fn of_aurora(context: &RequestContext<'_>) -> Result<Vec<ClusterView>> {
+async fn of_aurora(context: &RequestContext<'_>) -> Result<Vec<DescribedCluster>> {
     let all: Vec<StoredRecord<Cluster>> = context.list().await?;
     let followers = context.list().await?;
     let backups = ClusterBackupRecords::read(context).await?;
@@ -69,7 +69,7 @@ async fn of_aurora(context: &RequestContext<'_>) -> Result<Vec<ClusterView>> {
         let restorable = backups.restorable(record, UnixMillis::now());
         let earliest = restorable.first().map(|stretch| stretch.earliest);
         let latest = restorable.last().map(|stretch| stretch.latest);
-        ClusterView {
+        DescribedCluster {
             id: id.clone(),
             resource_id: record.public_id().to_owned(),
             engine: record.settings.engine.clone(),
@@ -82,15 +82,15 @@ async fn of_aurora(context: &RequestContext<'_>) -> Result<Vec<ClusterView>> {
     Ok(all.iter().map(show).collect())
 }
 
-async fn of_multi_az(context: &RequestContext<'_>) -> Result<Vec<ClusterView>> {
-    let fleet = DatabaseInventory::read(context).await?;
+async fn of_multi_az(context: &RequestContext<'_>) -> Result<Vec<DescribedCluster>> {
+    let fleet = RegionDatabaseRecords::read(context).await?;
     let backups = InstanceBackups::from_view(context)?;
     let show = |StoredRecord { id, record, .. }: &StoredRecord<Instance>| {
         let name = cluster_named(id)?;
         let (earliest, latest) = backups
             .window(&record.resource_id, &record.settings)
             .unzip();
-        Some(ClusterView {
+        Some(DescribedCluster {
             id: name.to_owned(),
             resource_id: record.resource_id.clone(),
             engine: record.settings.engine.clone(),

@@ -7,13 +7,13 @@ use quorate_rds::clusters::model::{Cluster, ClusterStatus, QueuedClusterOperatio
 use crate::clusters::cluster::find;
 use crate::clusters::cluster::lookup::{change, change_with_view};
 use crate::global::require_no_member;
-use crate::instance::inventory;
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::instance::preloaded_records;
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 /// `FailoverDBCluster`.
-pub(crate) async fn failover(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn failover(context: &RequestContext<'_>) -> HandlerResult {
     let target = context.params.text("TargetDBInstanceIdentifier");
-    let target = target.map(|name| inventory::id_of(context, name));
+    let target = target.map(|name| preloaded_records::id_of(context, name));
     change(context, |stored| {
         require_available(stored)?;
         let mut cluster = stored.record.clone();
@@ -50,7 +50,7 @@ pub(crate) async fn failover(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `StopDBCluster`. As at AWS, the response shows the status from before the call.
-pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn stop(context: &RequestContext<'_>) -> HandlerResult {
     let decide = |stored: &StoredRecord<Cluster>| {
         require_available(stored)?;
         let mut cluster = stored.record.clone();
@@ -65,7 +65,7 @@ pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `StartDBCluster`.
-pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn start(context: &RequestContext<'_>) -> HandlerResult {
     change(context, |stored| {
         let mut cluster = stored.record.clone();
         if cluster.status != ClusterStatus::Stopped {
@@ -79,7 +79,7 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `RebootDBCluster`, which applies only to Multi-AZ DB clusters, not to Aurora.
-pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn reboot(context: &RequestContext<'_>) -> HandlerResult {
     find(context, context.params.required("DBClusterIdentifier")?).await?;
     Err(RdsError::InvalidClusterState(String::from(
         "RebootDBCluster isn't supported for Aurora DB clusters: reboot their DB instances with RebootDBInstance.",

@@ -2,11 +2,11 @@
 
 use quorate_control::{StoredRecord, retry};
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 
 use crate::clusters::cluster::xml;
-use crate::instance::inventory::id_of_kind;
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::instance::preloaded_records::id_of_kind;
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 /// The identifier that a request means: a name in any case, or the ARN of a cluster of this region.
 pub(crate) fn id_of(context: &RequestContext<'_>, name: &str) -> String {
@@ -26,7 +26,7 @@ pub(crate) async fn find(
 pub(crate) async fn change(
     context: &RequestContext<'_>,
     decide: impl Fn(&StoredRecord<Cluster>) -> Result<Cluster> + Sync,
-) -> Reply {
+) -> HandlerResult {
     change_with_view(context, decide, |_| ()).await
 }
 
@@ -36,12 +36,12 @@ pub(super) async fn change_with_view(
     context: &RequestContext<'_>,
     decide: impl Fn(&StoredRecord<Cluster>) -> Result<Cluster> + Sync,
     adjust_view: impl Fn(&mut Cluster) + Sync,
-) -> Reply {
+) -> HandlerResult {
     let name = context.params.required("DBClusterIdentifier")?;
     retry(|| async {
         let stored = find(context, name).await?;
         let mut cluster = decide(&stored)?;
-        let txn = transitions::change(&stored, &cluster);
+        let txn = record_changes::change(&stored, &cluster);
         context.commit(txn).await?;
         adjust_view(&mut cluster);
         Ok(vec![xml::db_cluster(context, &stored.id, &cluster)])

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_control::{EndpointAddress, StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterMajorUpgrade, ClusterStatus};
-use quorate_rds::clusters::transitions::{self, writer_endpoint_id};
+use quorate_rds::clusters::record_changes::{self, writer_endpoint_id};
 use quorate_rds::model::PasswordVerifier;
 use quorate_rds::offerings::{EngineProgram, version_asked};
 
@@ -13,11 +13,12 @@ use crate::clusters::cluster::lifecycle::require_available;
 use crate::clusters::cluster::{find, major_upgrade, minor_upgrade, xml};
 use crate::clusters::{parameter_group, serverless};
 use crate::global::require_no_member;
-use crate::instance::{DatabaseInventory, iam_auth, time_windows, validation};
-use crate::master_secret::MasterPasswordChange;
+use crate::instance::{RegionDatabaseRecords, iam_auth, time_windows, validation};
+use crate::master_secret::ManagedPasswordChange;
 use crate::request_params::AURORA_CLUSTERS;
 use crate::{
-    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, stored_options,
+    HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier,
+    stored_option_checks,
 };
 
 /// The parameters of a `ModifyDBCluster` request that can be validated without reading the cluster.
@@ -38,7 +39,7 @@ struct ModifyClusterRequest {
 }
 
 /// `ModifyDBCluster`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = params.required("DBClusterIdentifier")?;
     let mut wanted = requested(context)?;
@@ -77,7 +78,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
         let program = EngineProgram::of_version(&settings.engine_version);
         let master = ("cluster", settings.master_username.as_str());
         let secret = settings.master_secret.as_ref();
-        let master = MasterPasswordChange::requested(context, secret, master, program).await?;
+        let master = ManagedPasswordChange::requested(context, secret, master, program).await?;
         if master.secret.is_some() {
             require_no_member(&stored.record)?;
         }
@@ -94,12 +95,12 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
         let settings = &mut cluster.settings;
         let pending = &mut cluster.pending;
         AURORA_CLUSTERS.modify(&context.request, settings, pending)?;
-        stored_options::change(context, &settings.engine, &mut settings.recorded)?;
+        stored_option_checks::change(context, &settings.engine, &mut settings.recorded)?;
         time_windows::change(context, settings)?;
         serverless::change(context, settings).await?;
         settings.master_secret = master.secret;
         plan(&wanted, verifier, &mut cluster);
-        let txn = transitions::change_in(txn, &stored, &cluster);
+        let txn = record_changes::change_in(txn, &stored, &cluster);
         context.commit(txn).await?;
         Ok(vec![xml::db_cluster(context, &stored.id, &cluster)])
     })
@@ -145,7 +146,7 @@ async fn resolve_references(
     }
     if let Some(at) = requested.endpoint {
         let own = writer_endpoint_id(&stored.id);
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         txn = endpoint_allocation::claim_other(context, &fleet, txn, &own, at).await?;
     }
     Ok(txn)

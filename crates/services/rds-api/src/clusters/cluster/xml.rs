@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_base::NodeId;
 use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::{Cluster, ClusterMajorUpgrade, ClusterSettings, ClusterStatus};
-use quorate_rds::clusters::transitions::{
+use quorate_rds::clusters::record_changes::{
     custom_endpoint_id, reader_endpoint_id, writer_endpoint_id,
 };
 use quorate_rds::model::RemoteFollowerRegistration;
@@ -19,7 +19,7 @@ use crate::master_secret::with_secret;
 use crate::parameter_group::member_status;
 use crate::request_params::AURORA_CLUSTERS;
 use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
-use crate::{RequestContext, stored_options};
+use crate::{RequestContext, stored_option_checks};
 
 /// The storage type that AWS omits from responses.
 const STORAGE_TYPE_OMITTED: &str = "aurora";
@@ -71,7 +71,7 @@ fn with_settings(element: XmlElement, settings: &ClusterSettings) -> XmlElement 
             IamRoleOwnerKind::Cluster,
             &settings.recorded,
         ))
-        .with_all(stored_options::lists(
+        .with_all(stored_option_checks::lists(
             &settings.recorded,
             &settings.security_groups,
         ))

@@ -7,14 +7,15 @@ use quorate_control::{Endpoint, StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{
     Cluster, CustomEndpoint, CustomEndpointKind, CustomEndpointMembers,
 };
-use quorate_rds::clusters::transitions::{self, custom_endpoint_id};
+use quorate_rds::clusters::record_changes::{self, custom_endpoint_id};
 use quorate_wire::query::QueryParams;
 
 use crate::clusters::cluster;
 use crate::clusters::cluster::lifecycle::require_available;
 use crate::clusters::endpoint::xml;
 use crate::{
-    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, invalid, refused,
+    HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier, invalid,
+    refused,
 };
 
 /// AWS's quota of custom endpoints per cluster.
@@ -22,7 +23,7 @@ const PER_CLUSTER_MAX: usize = 5;
 const ID: &str = "DBClusterEndpointIdentifier";
 
 /// `CreateDBClusterEndpoint`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = identifier::new_id(params, ID)?;
     let cluster_name = params.required("DBClusterIdentifier")?;
@@ -59,7 +60,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
             .custom
             .insert(name.clone(), endpoint.clone());
         let txn = Txn::new().require_absent::<Endpoint>(&custom_endpoint_id(&name));
-        let txn = transitions::change_in(txn, &stored, &record);
+        let txn = record_changes::change_in(txn, &stored, &record);
         let txn = endpoint_allocation::claim_of_cluster(context, txn, &stored.id, &record).await?;
         context.commit(txn).await?;
         Ok(stored)
@@ -69,7 +70,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `ModifyDBClusterEndpoint`.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let kind = params.text("EndpointType").map(kind).transpose()?;
     let members = members(params)?;
@@ -89,7 +90,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
 }
 
 /// `DeleteDBClusterEndpoint`.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     change(context, "deleting", |record, name| {
         record.endpoints.custom.remove(name);
         Ok(())
@@ -103,7 +104,7 @@ async fn change(
     context: &RequestContext<'_>,
     status: &str,
     edit: impl Fn(&mut Cluster, &str) -> Result<()> + Sync,
-) -> Reply {
+) -> HandlerResult {
     let name = context.params.required(ID)?.to_ascii_lowercase();
     retry(|| async {
         let (stored, before) = find(context, &name).await?;
@@ -111,7 +112,7 @@ async fn change(
         edit(&mut record, &name)?;
         let after = record.endpoints.custom.get(&name).unwrap_or(&before);
         let view = xml::custom(context, &stored, &name, after, status);
-        let txn = transitions::change(&stored, &record);
+        let txn = record_changes::change(&stored, &record);
         context.commit(txn).await?;
         Ok(view)
     })

@@ -8,7 +8,7 @@ use quorate_wire::xml::XmlElement;
 use crate::clusters::cluster;
 use crate::clusters::endpoint::xml;
 use crate::filter::DescribeFilters;
-use crate::{Reply, RequestContext};
+use crate::{HandlerResult, RequestContext};
 
 const FILTERS: [&str; 4] = [
     "db-cluster-endpoint-custom-type",
@@ -28,7 +28,7 @@ struct ClusterEndpointView {
 }
 
 /// `DescribeDBClusterEndpoints`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(params, &FILTERS)?;

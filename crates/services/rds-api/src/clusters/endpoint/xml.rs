@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::{Cluster, CustomEndpoint, CustomEndpointMembers};
-use quorate_rds::clusters::transitions::{
+use quorate_rds::clusters::record_changes::{
     custom_endpoint_id, reader_endpoint_id, writer_endpoint_id,
 };
 use quorate_wire::xml::XmlElement;

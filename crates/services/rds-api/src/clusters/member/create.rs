@@ -3,10 +3,10 @@
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, retry};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMember, ClusterStatus, MemberDesiredState, MemberIdentifierIndex,
+    Cluster, ClusterMember, ClusterMemberRunIntent, ClusterStatus, MemberIdentifierIndex,
     PendingMemberChanges,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::{
     CopyLifecycleState, EngineParameterStatus, Instance, InstanceStatus, StoredOptions,
@@ -18,12 +18,12 @@ use quorate_wire::query::QueryParams;
 use crate::clusters::member::lookup;
 use crate::clusters::{cluster, host_check, serverless};
 use crate::instance::create::{hold_parameter_group, parameter_group_for};
-use crate::instance::{DatabaseInventory, time_windows, validation};
+use crate::instance::{RegionDatabaseRecords, time_windows, validation};
 use crate::option_group::default_of;
 use crate::request_params::AURORA_INSTANCES;
 use crate::{
-    RdsError, Reply, RequestContext, Result, endpoint_allocation, identifier, invalid, refused,
-    stored_options, subnet_group,
+    HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier, invalid,
+    refused, stored_option_checks, subnet_group,
 };
 
 /// The most members of a cluster: a writer and fifteen readers.
@@ -37,7 +37,7 @@ pub(crate) fn is_for_cluster(context: &RequestContext<'_>) -> bool {
 }
 
 /// Handles `CreateDBInstance` for an instance of an Aurora cluster.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let id = identifier::new_id(params, "DBInstanceIdentifier")?;
     let cluster_name = params.text("DBClusterIdentifier").ok_or_else(|| {
@@ -57,7 +57,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     first.record = first.record.as_restored();
     let member = intent(context, &first).await?;
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let stored = cluster::find(context, cluster_name).await?;
         check_space(&fleet, &stored, &id)?;
         let mut record = stored.record.clone();
@@ -65,7 +65,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
         let name = MemberIdentifierIndex {
             cluster: record.resource_id.clone(),
         };
-        let mut txn = transitions::change(&stored, &record)
+        let mut txn = record_changes::change(&stored, &record)
             .insert(&id, &name)
             .require_absent::<Instance>(&id);
         txn = hold_parameter_group(context, txn, &member.parameter_group).await?;
@@ -77,7 +77,11 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     .await
 }
 
-fn check_space(fleet: &DatabaseInventory, stored: &StoredRecord<Cluster>, id: &str) -> Result<()> {
+fn check_space(
+    fleet: &RegionDatabaseRecords,
+    stored: &StoredRecord<Cluster>,
+    id: &str,
+) -> Result<()> {
     if fleet.is_taken(id) {
         return Err(RdsError::InstanceAlreadyExists);
     }
@@ -139,7 +143,7 @@ async fn intent(
         maintenance_window,
         copy_tags_to_snapshot: settings.copy_tags_to_snapshot,
         pending: PendingMemberChanges::default(),
-        desired: MemberDesiredState::Running,
+        desired: ClusterMemberRunIntent::Running,
         order: None,
         status: InstanceStatus::Creating,
         node: None,
@@ -161,7 +165,7 @@ async fn intent(
         recorded: StoredOptions::default(),
     };
     AURORA_INSTANCES.derive(&context.request, &mut member)?;
-    stored_options::change(context, engine, &mut member.recorded)?;
+    stored_option_checks::change(context, engine, &mut member.recorded)?;
     Ok(member)
 }
 

@@ -2,12 +2,12 @@
 
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterMember, MemberIdentifierIndex};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 
 use crate::clusters::member::xml;
-use crate::instance::DatabaseInventory;
-use crate::instance::inventory::{conflict, id_of};
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::instance::RegionDatabaseRecords;
+use crate::instance::preloaded_records::{conflict, id_of};
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 /// Whether the request's `DBInstanceIdentifier` names a member of a cluster.
 pub(crate) async fn is_member(context: &RequestContext<'_>) -> Result<bool> {
@@ -36,7 +36,7 @@ pub(crate) fn not_for_members(action: &str) -> RdsError {
 
 /// A DB instance of an Aurora cluster, with that cluster's record, as a request read them.
 pub(super) struct MemberWithCluster<'f> {
-    pub(super) fleet: &'f DatabaseInventory,
+    pub(super) fleet: &'f RegionDatabaseRecords,
     pub(super) id: &'f str,
     pub(super) cluster: &'f StoredRecord<Cluster>,
     pub(super) member: &'f ClusterMember,
@@ -46,9 +46,9 @@ pub(super) struct MemberWithCluster<'f> {
 pub(super) async fn change(
     context: &RequestContext<'_>,
     decide: impl Fn(&MemberWithCluster<'_>, &mut ClusterMember) -> Result<()> + Sync,
-) -> Reply {
+) -> HandlerResult {
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let found = find(context, &fleet)?;
         let mut member = found.member.clone();
         decide(&found, &mut member)?;
@@ -60,7 +60,7 @@ pub(super) async fn change(
 /// The member that the request names.
 pub(super) fn find<'f>(
     context: &RequestContext<'_>,
-    fleet: &'f DatabaseInventory,
+    fleet: &'f RegionDatabaseRecords,
 ) -> Result<MemberWithCluster<'f>> {
     let name = context.params.required("DBInstanceIdentifier")?;
     let id = id_of(context, name);
@@ -80,11 +80,15 @@ pub(super) async fn write(
     found: &MemberWithCluster<'_>,
     member: ClusterMember,
     txn: Txn,
-) -> Reply {
+) -> HandlerResult {
     let mut cluster = found.cluster.clone();
     cluster.record.members.insert(found.id.to_owned(), member);
     context
-        .commit(transitions::change_in(txn, found.cluster, &cluster.record))
+        .commit(record_changes::change_in(
+            txn,
+            found.cluster,
+            &cluster.record,
+        ))
         .await?;
     let fleet = found
         .fleet
@@ -96,10 +100,10 @@ pub(super) async fn write(
 /// One member as the API shows it.
 pub(super) fn describe(
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     cluster: &str,
     id: &str,
-) -> Reply {
+) -> HandlerResult {
     let view = fleet
         .members()
         .find(|(owner, member, _)| owner.id == cluster && *member == id)

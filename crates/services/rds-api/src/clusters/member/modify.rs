@@ -9,17 +9,19 @@ use quorate_wire::query::QueryParams;
 use crate::clusters::member::create::{check_like_cluster, require_running};
 use crate::clusters::member::lookup::{MemberWithCluster, change, find, write};
 use crate::instance::create::{hold_parameter_group, parameter_group_for};
-use crate::instance::{DatabaseInventory, time_windows};
+use crate::instance::{RegionDatabaseRecords, time_windows};
 use crate::request_params::AURORA_INSTANCES;
-use crate::{RdsError, Reply, RequestContext, Result, identifier, refused, stored_options};
+use crate::{
+    HandlerResult, RdsError, RequestContext, Result, identifier, refused, stored_option_checks,
+};
 
 /// Handles `ModifyDBInstance` for an instance of an Aurora cluster.
-pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let new_id = identifier::other_id(params, "NewDBInstanceIdentifier")?;
     let apply_now = params.flag("ApplyImmediately")?;
     retry(|| async {
-        let fleet = DatabaseInventory::read(context).await?;
+        let fleet = RegionDatabaseRecords::read(context).await?;
         let found = find(context, &fleet)?;
         let settings = &found.cluster.record.settings;
         let engine = &settings.engine;
@@ -37,7 +39,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
         (_, member.maintenance_window) = time_windows::checked(&settings.backup_window, window)?;
         let mut pending = member.pending.clone();
         AURORA_INSTANCES.modify(&context.request, &mut member, &mut pending)?;
-        stored_options::change(context, engine, &mut member.recorded)?;
+        stored_option_checks::change(context, engine, &mut member.recorded)?;
         if new_id.is_some() {
             // Requesting the current identifier cancels a pending rename.
             pending.new_id = new_id.clone().filter(|id| id != found.id);
@@ -72,7 +74,7 @@ fn require_version(params: &QueryParams<'_>, version: &str) -> Result<()> {
 }
 
 /// `RebootDBInstance` of a cluster member: its engine restarts in place.
-pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn reboot(context: &RequestContext<'_>) -> HandlerResult {
     if context.params.flag("ForceFailover")? {
         return refused(
             "ForceFailover cannot be specified for DB instances of a DB cluster: use FailoverDBCluster.",

@@ -8,7 +8,7 @@ use quorate_rds::model::{
 use quorate_wire::xml::XmlElement;
 
 use crate::RequestContext;
-use crate::instance::{DatabaseInventory, xml};
+use crate::instance::{RegionDatabaseRecords, xml};
 
 /// The `AllocatedStorage` that AWS reports for every Aurora instance, since storage belongs to the cluster.
 const ALLOCATED_STORAGE_GIB: u32 = 1;
@@ -16,7 +16,7 @@ const ALLOCATED_STORAGE_GIB: u32 = 1;
 /// One member as the API shows it.
 pub(super) fn db_instance(
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     cluster: &StoredRecord<Cluster>,
     id: &str,
     member: &ClusterMember,

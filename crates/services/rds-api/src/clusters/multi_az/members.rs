@@ -13,7 +13,7 @@ use quorate_wire::xml::XmlElement;
 
 use crate::context::RequestContext;
 use crate::error::RdsError;
-use crate::instance::inventory::{DatabaseInventory, id_of};
+use crate::instance::preloaded_records::{RegionDatabaseRecords, id_of};
 use crate::instance::{require_available, xml};
 
 /// Builds the part of a new Multi-AZ DB cluster's record that a plain instance lacks: one DB instance in each zone, named as AWS
@@ -123,7 +123,7 @@ pub(crate) fn as_instances(stored: &StoredRecord<Instance>) -> Vec<MultiAzCluste
 
 /// The cluster that has a DB instance of this name, if it is a Multi-AZ DB cluster.
 pub(crate) fn member<'f>(
-    fleet: &'f DatabaseInventory,
+    fleet: &'f RegionDatabaseRecords,
     id: &str,
 ) -> Option<&'f StoredRecord<Instance>> {
     let mut instances = fleet.instances.iter();
@@ -139,7 +139,7 @@ pub(crate) async fn on_member(
     context: &RequestContext<'_>,
 ) -> Result<Option<Vec<XmlElement>>, RdsError> {
     let id = id_of(context, context.params.required("DBInstanceIdentifier")?);
-    let fleet = DatabaseInventory::read(context).await?;
+    let fleet = RegionDatabaseRecords::read(context).await?;
     let Some(stored) = member(&fleet, &id) else {
         return Ok(None);
     };
@@ -153,7 +153,7 @@ pub(crate) async fn on_member(
 }
 
 async fn restart(context: &RequestContext<'_>, id: &str) -> Result<Vec<XmlElement>, RdsError> {
-    let fleet = DatabaseInventory::read(context).await?;
+    let fleet = RegionDatabaseRecords::read(context).await?;
     let stored = member(&fleet, id).ok_or_else(|| RdsError::InstanceNotFound(id.to_owned()))?;
     require_available(stored)?;
     let mut record = stored.record.clone();

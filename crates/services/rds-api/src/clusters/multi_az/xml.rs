@@ -1,6 +1,6 @@
 //! A Multi-AZ DB cluster as the `DBCluster` element, and its snapshots as `DBClusterSnapshot`.
 
-use quorate_rds::clusters::transitions::{reader_endpoint_id, writer_endpoint_id};
+use quorate_rds::clusters::record_changes::{reader_endpoint_id, writer_endpoint_id};
 use quorate_rds::model::{
     Instance, InstanceSettings, InstanceStatus, MultiAzClusterState, QueuedInstanceOperation,
     Snapshot, TopologyRole, cluster_named, reported_name,
@@ -9,7 +9,7 @@ use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
 
 use crate::clusters::cluster::xml::with_fixed;
-use crate::instance::inventory::DatabaseInventory;
+use crate::instance::preloaded_records::RegionDatabaseRecords;
 use crate::instance::throughput_mibps;
 use crate::instance::xml::HOSTED_ZONE_ID;
 use crate::master_secret::with_secret;
@@ -17,7 +17,7 @@ use crate::parameter_group::instance_status;
 use crate::request_params::MULTI_AZ_CLUSTERS;
 use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
 use crate::snapshot::snapshot_fields;
-use crate::{RequestContext, stored_options};
+use crate::{RequestContext, stored_option_checks};
 
 /// The promotion tier that AWS reports for every instance of a Multi-AZ DB cluster.
 pub(crate) const PROMOTION_TIER: u8 = 1;
@@ -25,7 +25,7 @@ pub(crate) const PROMOTION_TIER: u8 = 1;
 /// One cluster as the API shows it.
 pub(crate) fn db_cluster(
     context: &RequestContext<'_>,
-    fleet: &DatabaseInventory,
+    fleet: &RegionDatabaseRecords,
     id: &str,
     instance: &Instance,
 ) -> XmlElement {
@@ -72,7 +72,7 @@ fn with_settings(
             IamRoleOwnerKind::Cluster,
             &settings.recorded,
         ))
-        .with_all(stored_options::lists(
+        .with_all(stored_option_checks::lists(
             &settings.recorded,
             &settings.security_groups,
         ))

@@ -11,10 +11,10 @@ use quorate_rds::offerings::{ApiEngine, EngineProgram, matches_version, program_
 use crate::clusters::cluster::create::{insert, intent};
 use crate::clusters::restore::settings::{settings, upgraded_settings};
 use crate::error::refused;
-use crate::instance::{DatabaseInventory, require_available};
+use crate::instance::{RegionDatabaseRecords, require_available};
 use crate::restore_upgrade::require_current_nodes;
 use crate::snapshot::lookup;
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 /// `RestoreDBClusterFromSnapshot` with the ARN of a DB snapshot.
 pub(super) async fn restore(
@@ -22,7 +22,7 @@ pub(super) async fn restore(
     id: &str,
     tags: Vec<Tag>,
     arn: &str,
-) -> Reply {
+) -> HandlerResult {
     let stored = lookup::find(context, arn).await?;
     if stored.record.is_of_replica {
         return refused(
@@ -66,8 +66,8 @@ pub(super) async fn create_replica(
     id: &str,
     tags: Vec<Tag>,
     arn: &str,
-) -> Reply {
-    let source = DatabaseInventory::read(context)
+) -> HandlerResult {
+    let source = RegionDatabaseRecords::read(context)
         .await?
         .find(context, arn)?
         .record
@@ -89,7 +89,7 @@ pub(super) async fn create_replica(
         promoted: false,
     });
     insert(context, id, &cluster, || async {
-        let now = DatabaseInventory::read(context)
+        let now = RegionDatabaseRecords::read(context)
             .await?
             .find(context, arn)?
             .clone();

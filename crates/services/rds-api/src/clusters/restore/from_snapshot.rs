@@ -7,10 +7,10 @@ use quorate_rds::clusters::model::{Cluster, ClusterRestore, ClusterRestoreSource
 use crate::clusters::cluster::create::insert;
 use crate::clusters::restore::{from_instance, settings};
 use crate::clusters::snapshot;
-use crate::{RdsError, Reply, RequestContext};
+use crate::{HandlerResult, RdsError, RequestContext};
 
 /// `RestoreDBClusterFromSnapshot`. Master user and password are those of the snapshot.
-pub(crate) async fn restore_from_snapshot(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn restore_from_snapshot(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = params.required("SnapshotIdentifier")?;
     params.required("Engine")?;

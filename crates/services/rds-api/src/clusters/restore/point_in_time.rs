@@ -7,7 +7,7 @@ use quorate_rds::clusters::model::{
     Cluster, ClusterContinuousBackup, ClusterRestore, ClusterRestoreSource, ClusterSettings,
     ClusterStatus, VolumeRecord,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::DesiredInstanceState;
 use quorate_rds::offerings::is_of_other_format;
 
@@ -15,7 +15,7 @@ use crate::clusters::backup_records::ClusterBackupRecords;
 use crate::clusters::cluster;
 use crate::clusters::cluster::create::insert;
 use crate::clusters::restore::settings;
-use crate::{RdsError, Reply, RequestContext, Result, invalid, refused, restore_time};
+use crate::{HandlerResult, RdsError, RequestContext, Result, invalid, refused, restore_time};
 
 /// The accepted values of `RestoreType`.
 const TYPES: [&str; 2] = ["full-copy", COPY_ON_WRITE];
@@ -23,7 +23,7 @@ const TYPES: [&str; 2] = ["full-copy", COPY_ON_WRITE];
 const COPY_ON_WRITE: &str = "copy-on-write";
 
 /// `RestoreDBClusterToPointInTime`.
-pub(crate) async fn restore_to_point_in_time(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn restore_to_point_in_time(context: &RequestContext<'_>) -> HandlerResult {
     let to = point(context)?;
     let id = settings::new_id(context).await?;
     let tags = context.tags()?;
@@ -97,7 +97,7 @@ async fn source_settings(
 pub(crate) fn cloned(source: &StoredRecord<Cluster>) -> Txn {
     let mut record = source.record.clone();
     record.clone_group = Some(record.group_of_clones());
-    transitions::change(source, &record)
+    record_changes::change(source, &record)
 }
 
 /// A restore that copies or clones the current contents of a cluster's volume.

@@ -17,15 +17,15 @@ use crate::clusters::cluster::lifecycle::require_available;
 use crate::clusters::cluster::{change, find};
 use crate::clusters::restore::point_in_time::{cloned, not_readable, of_volume, require_readable};
 use crate::clusters::restore::{from_instance, settings};
-use crate::cross_region::{self, CrossRegionResource};
+use crate::cross_region_sources::{self, CrossRegionResource};
 use crate::global::require_no_member;
-use crate::{RdsError, Reply, RequestContext, Result, refused};
+use crate::{HandlerResult, RdsError, RequestContext, Result, refused};
 
 /// The `CreateDBCluster` parameters whose values a replica cluster inherits from its source.
 const OF_SOURCE: [&str; 3] = ["DatabaseName", "MasterUsername", "MasterUserPassword"];
 
 /// `CreateDBCluster` with a `ReplicationSourceIdentifier`. The new cluster begins as a clone of its source.
-pub(crate) async fn create_replica(context: &RequestContext<'_>, source: &str) -> Reply {
+pub(crate) async fn create_replica(context: &RequestContext<'_>, source: &str) -> HandlerResult {
     let params = &context.params;
     if let Some(name) = OF_SOURCE.iter().find(|name| params.text(name).is_some()) {
         return refused(format!(
@@ -90,7 +90,7 @@ pub(crate) async fn cross_region_replica(
             far.id
         )));
     }
-    cross_region::key(context, source.settings.storage_encrypted)?;
+    cross_region_sources::key(context, source.settings.storage_encrypted)?;
     let mut cluster = intent(
         context,
         settings::settings(context, &source.settings).await?,
@@ -134,7 +134,7 @@ async fn find_source(context: &RequestContext<'_>, name: &str) -> Result<StoredR
 }
 
 /// `PromoteReadReplicaDBCluster`.
-pub(crate) async fn promote(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn promote(context: &RequestContext<'_>) -> HandlerResult {
     let here = context.list::<Cluster>().await?;
     let far = context.list::<CrossRegionClusterSource>().await?;
     let far = far.into_iter().map(|stored| stored.record.source);

@@ -10,11 +10,11 @@ use quorate_rds::model::{EventCategory, SnapshotStatus};
 
 use crate::clusters::snapshot::lookup::{find, free_id, require_available};
 use crate::clusters::snapshot::xml;
-use crate::cross_region::{self, CrossRegionResource};
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::cross_region_sources::{self, CrossRegionResource};
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 /// `CopyDBClusterSnapshot`.
-pub(crate) async fn copy(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn copy(context: &RequestContext<'_>) -> HandlerResult {
     const TARGET: &str = "TargetDBClusterSnapshotIdentifier";
     let params = &context.params;
     let source = params.required("SourceDBClusterSnapshotIdentifier")?;
@@ -26,7 +26,8 @@ pub(crate) async fn copy(context: &RequestContext<'_>) -> Reply {
         context.require_key(&original.settings.recorded)?;
         let is_far = original.status == SnapshotStatus::Creating;
         let settings = &mut original.settings;
-        if let Some(key) = cross_region::key(context, is_far && settings.storage_encrypted)? {
+        if let Some(key) = cross_region_sources::key(context, is_far && settings.storage_encrypted)?
+        {
             if !settings.storage_encrypted {
                 return crate::refused(
                     "Cannot encrypt an unencrypted DB cluster snapshot when copying it.",

@@ -3,7 +3,7 @@
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::events::snapshot_event;
 use quorate_rds::model::{EventCategory, Tag};
 
@@ -11,10 +11,10 @@ use crate::clusters::cluster;
 use crate::clusters::cluster::lifecycle::require_available;
 use crate::clusters::snapshot::lookup::free_id;
 use crate::clusters::snapshot::xml;
-use crate::{RdsError, Reply, RequestContext, Result};
+use crate::{HandlerResult, RdsError, RequestContext, Result};
 
 /// `CreateDBClusterSnapshot`.
-pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     const NAME: &str = "DBClusterSnapshotIdentifier";
     let name = params.required(NAME)?;
@@ -28,7 +28,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
             status: ClusterStatus::BackingUp,
             ..stored.record.clone()
         };
-        let txn = transitions::change_in(txn, &stored, &record);
+        let txn = record_changes::change_in(txn, &stored, &record);
         context.commit(txn).await?;
         Ok(vec![xml::snapshot(context, &id, &snapshot)])
     })

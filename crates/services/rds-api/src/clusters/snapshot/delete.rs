@@ -6,10 +6,10 @@ use quorate_rds::model::{DesiredInstanceState, SnapshotStatus};
 
 use crate::clusters::snapshot::lookup::{find, require_available};
 use crate::clusters::snapshot::xml;
-use crate::{RdsError, Reply, RequestContext};
+use crate::{HandlerResult, RdsError, RequestContext};
 
 /// `DeleteDBClusterSnapshot`. Its archived objects and its record are removed soon afterwards.
-pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
     let name = context.params.required("DBClusterSnapshotIdentifier")?;
     retry(|| async {
         let stored = find(context, name).await?;

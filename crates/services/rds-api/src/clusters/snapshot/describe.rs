@@ -12,7 +12,7 @@ use crate::clusters::multi_az;
 use crate::clusters::snapshot::lookup::id_of;
 use crate::clusters::snapshot::xml;
 use crate::filter::DescribeFilters;
-use crate::{RdsError, Reply, RequestContext, Result, invalid};
+use crate::{HandlerResult, RdsError, RequestContext, Result, invalid};
 
 const FILTERS: [&str; 5] = [
     "db-cluster-id",
@@ -38,7 +38,7 @@ pub(crate) fn check_type<'a>(params: &QueryParams<'a>) -> Result<Option<&'a str>
 }
 
 /// `DescribeDBClusterSnapshots`.
-pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let page = MarkerPageRequest::read(params)?;
     let filters = DescribeFilters::read(params, &FILTERS)?;

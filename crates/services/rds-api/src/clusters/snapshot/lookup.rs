@@ -4,7 +4,7 @@ use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::ClusterSnapshot;
 use quorate_rds::model::{Snapshot, SnapshotStatus, id_of_cluster};
 
-use crate::instance::inventory::id_of_kind;
+use crate::instance::preloaded_records::id_of_kind;
 use crate::{RdsError, RequestContext, Result, identifier};
 
 /// The identifier that a request means: a name in any case, or the ARN of a snapshot of this region.

@@ -9,7 +9,7 @@ use quorate_rds::model::reported_name;
 use quorate_wire::xml::XmlElement;
 
 use crate::clusters::snapshot::lookup::{find, require_available};
-use crate::{RdsError, Reply, RequestContext, Result, invalid};
+use crate::{HandlerResult, RdsError, RequestContext, Result, invalid};
 
 /// The only snapshot attribute: the accounts that may restore it.
 const RESTORE: &str = "restore";
@@ -53,14 +53,14 @@ impl ShareableSnapshot for ClusterSnapshot {
 }
 
 /// `DescribeDBClusterSnapshotAttributes`, `DescribeDBSnapshotAttributes`.
-pub(crate) async fn describe<S: ShareableSnapshot>(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn describe<S: ShareableSnapshot>(context: &RequestContext<'_>) -> HandlerResult {
     let name = context.params.required(S::IDENTIFIER)?;
     let mut stored = S::find(context, name).await?;
     Ok(vec![to_element(context, &stored.id, &mut stored.record)])
 }
 
 /// `ModifyDBClusterSnapshotAttribute`, `ModifyDBSnapshotAttribute`.
-pub(crate) async fn modify<S: ShareableSnapshot>(context: &RequestContext<'_>) -> Reply {
+pub(crate) async fn modify<S: ShareableSnapshot>(context: &RequestContext<'_>) -> HandlerResult {
     let params = &context.params;
     let name = params.required(S::IDENTIFIER)?;
     let attribute = params.required("AttributeName")?;

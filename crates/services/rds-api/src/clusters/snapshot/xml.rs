@@ -7,7 +7,7 @@ use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
 
 use crate::RequestContext;
-use crate::stored_options::snapshot_key;
+use crate::stored_option_checks::snapshot_key;
 use crate::subnet_group::vpc_of;
 
 const GIB: u64 = 1 << 30;

@@ -4,7 +4,7 @@ use quorate_base::Epoch;
 use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::fixture;
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, VolumeRecord};
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{CopyLifecycleState, InstanceStatus};
 
 use crate::tests::fixture::ApiFixture;
@@ -23,7 +23,7 @@ impl ApiFixture {
         let stored = self.cluster(id).await;
         let mut record = stored.record.clone();
         change(&mut record);
-        let txn = transitions::change(&stored, &record);
+        let txn = record_changes::change(&stored, &record);
         self.catalog.commit(txn).await.unwrap();
     }
 

@@ -1,6 +1,6 @@
 //! Clusters of `aurora-mysql`, which hosts run with MySQL or MariaDB.
 
-use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn};
+use quorate_control::{Endpoint, RelayedProtocol, StoredRecord, Txn};
 use quorate_rds::clusters::model::ClusterStatus;
 use quorate_rds::model::{HostEngineList, InstalledEngineVersion};
 
@@ -61,7 +61,7 @@ async fn a_cluster_is_made_of_what_aws_calls_its_versions() {
     assert!(cluster.settings.master_verifier.expose().starts_with('*'));
     let endpoint: Option<StoredRecord<Endpoint>> =
         world.catalog.read("rds-cluster:a").await.unwrap();
-    assert_eq!(endpoint.unwrap().record.protocol, EndpointProtocol::Opaque);
+    assert_eq!(endpoint.unwrap().record.protocol, RelayedProtocol::Opaque);
     world
         .change_cluster("a", |cluster| cluster.status = ClusterStatus::Available)
         .await;

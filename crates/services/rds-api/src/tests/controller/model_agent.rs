@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use quorate_base::{NodeId, UnixMillis};
 use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::decide::member::{
-    FollowedPrimaryId, MemberStep, MemberStepInputs, ObservedDataState, ObservedEngineState,
+    FollowedPrimaryId, MemberStep, MemberStepInputs, ObservedEngineState, OnDiskDataState,
     UpstreamPrimary, decide_member,
 };
 use quorate_rds::decide::rolling_restart::{RollingRestartStep, decide_standby_renewal};
@@ -20,7 +20,7 @@ pub(super) const BAD_CLASS: &str = "db.t3.small";
 
 /// The faults of a region that no call mends.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct PermanentFaults {
+pub(super) struct SimulatedPermanentFaults {
     pub(super) gets_no_standby: bool,
     pub(super) snapshots_fail: bool,
     pub(super) conversions_fail: bool,
@@ -32,11 +32,11 @@ pub(super) struct ModelAgentInputs<'a> {
     pub(super) source: Option<&'a Instance>,
     pub(super) does_standby_stream: bool,
     pub(super) has_open_snapshot: bool,
-    pub(super) obstacles: PermanentFaults,
+    pub(super) obstacles: SimulatedPermanentFaults,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-struct ModelEngine {
+struct SimulatedEngineState {
     leads: bool,
     class: String,
     version: String,
@@ -45,8 +45,8 @@ struct ModelEngine {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct ModelAgent {
     /// The data, with its incarnation.
-    copy: Option<(u32, ObservedDataState)>,
-    engine: Option<ModelEngine>,
+    copy: Option<(u32, OnDiskDataState)>,
+    engine: Option<SimulatedEngineState>,
     has_crashed: bool,
     is_rebooting: bool,
     is_converting: bool,
@@ -84,7 +84,7 @@ impl ModelAgent {
 
     pub(super) fn streams_from(&self, instance: &Instance, node: &NodeId) -> bool {
         self.engine.is_some()
-            && self.copy(instance, node) == ObservedDataState::Followed(lineage(instance))
+            && self.copy(instance, node) == OnDiskDataState::Followed(lineage(instance))
     }
 
     /// One pass. Returns the outcome of the oldest open snapshot, if it has ended that.
@@ -115,22 +115,22 @@ impl ModelAgent {
             MemberStep::Remove => drop(instance.topology.members.remove(node)),
             MemberStep::Initialize => {
                 self.has_made_empty_data = true;
-                self.mark(instance, node, ObservedDataState::Led(facts.own));
+                self.mark(instance, node, OnDiskDataState::Led(facts.own));
             }
             MemberStep::Lost(_) => set_state(instance, node, CopyLifecycleState::Failed),
             MemberStep::Copy(to) | MemberStep::Turn(to) => {
-                self.mark(instance, node, ObservedDataState::Followed(to.lineage));
+                self.mark(instance, node, OnDiskDataState::Followed(to.lineage));
             }
             MemberStep::Realign(to) => {
                 self.engine = None;
-                self.mark(instance, node, ObservedDataState::Followed(to.lineage));
+                self.mark(instance, node, OnDiskDataState::Followed(to.lineage));
             }
             MemberStep::StartLeader => self.start(instance, node, true),
             MemberStep::StartFollower(_) => self.start(instance, node, false),
             MemberStep::Upgrade => self.convert(instance, around),
             MemberStep::Promote => {
                 self.engine.as_mut()?.leads = true;
-                self.mark(instance, node, ObservedDataState::Led(facts.own));
+                self.mark(instance, node, OnDiskDataState::Led(facts.own));
             }
             MemberStep::ReportDown => instance.topology.report_down(node, facts.own.epoch),
             MemberStep::Supervise if is_standby => self.renew(instance, node),
@@ -140,11 +140,11 @@ impl ModelAgent {
         None
     }
 
-    fn copy(&self, instance: &Instance, node: &NodeId) -> ObservedDataState {
+    fn copy(&self, instance: &Instance, node: &NodeId) -> OnDiskDataState {
         match &self.copy {
             Some((of, copy)) if *of == instance.topology.members[node].incarnation => copy.clone(),
-            Some(_) => ObservedDataState::Outdated,
-            None => ObservedDataState::None,
+            Some(_) => OnDiskDataState::Outdated,
+            None => OnDiskDataState::None,
         }
     }
 
@@ -185,7 +185,7 @@ impl ModelAgent {
         }
     }
 
-    fn mark(&mut self, instance: &Instance, node: &NodeId, copy: ObservedDataState) {
+    fn mark(&mut self, instance: &Instance, node: &NodeId, copy: OnDiskDataState) {
         self.copy = Some((instance.topology.members[node].incarnation, copy));
     }
 
@@ -200,7 +200,7 @@ impl ModelAgent {
             return;
         }
         self.has_crashed = false;
-        self.engine = Some(ModelEngine {
+        self.engine = Some(SimulatedEngineState {
             leads,
             class: instance.settings.class.clone(),
             version: instance.settings.engine_version.clone(),
@@ -289,8 +289,8 @@ impl ModelAgent {
         } else if let Some(upgrade) = instance.upgrade.take() {
             finish_upgrade(instance, upgrade);
             let copy = match around.source {
-                Some(source) => ObservedDataState::Followed(lineage(source)),
-                None => ObservedDataState::Led(lineage(instance)),
+                Some(source) => OnDiskDataState::Followed(lineage(source)),
+                None => OnDiskDataState::Led(lineage(instance)),
             };
             self.mark(instance, around.node, copy);
         }

@@ -193,7 +193,8 @@ impl Cluster {
 
     fn set_members(&mut self, status: InstanceStatus) {
         let members = self.members.values_mut();
-        for member in members.filter(|member| member.desired == super::MemberDesiredState::Running)
+        for member in
+            members.filter(|member| member.desired == super::ClusterMemberRunIntent::Running)
         {
             member.status = status;
             member.order = None;

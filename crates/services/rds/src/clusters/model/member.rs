@@ -36,7 +36,7 @@ pub struct ClusterMember {
     /// Changes that were accepted and are not in force.
     pub pending: PendingMemberChanges,
     /// Whether the member should be deleted, or should run whenever its cluster runs.
-    pub desired: MemberDesiredState,
+    pub desired: ClusterMemberRunIntent,
     /// The user's last one-off request, such as a reboot, until the member's agent has carried it out.
     pub order: Option<QueuedMemberOperation>,
     /// `DBInstanceStatus`.
@@ -93,7 +93,7 @@ impl PendingMemberChanges {
 
 /// Whether a cluster's member should exist or be deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MemberDesiredState {
+pub enum ClusterMemberRunIntent {
     /// The member's engine runs whenever its cluster is meant to run.
     Running,
     /// `DeleteDBInstance`: the member's engine stops, its node removes its state, and then it is removed from the cluster's record.
@@ -114,7 +114,7 @@ impl ClusterMember {
             resource_id: crate::model::resource_id("db"),
             created_at: now,
             pending: PendingMemberChanges::default(),
-            desired: MemberDesiredState::Running,
+            desired: ClusterMemberRunIntent::Running,
             order: None,
             status: InstanceStatus::Creating,
             node: None,
@@ -136,7 +136,7 @@ impl ClusterMember {
         self.state == CopyLifecycleState::Running
             && self.following == Some(epoch)
             && self.address.is_some()
-            && self.desired == MemberDesiredState::Running
+            && self.desired == ClusterMemberRunIntent::Running
     }
 }
 

@@ -30,12 +30,12 @@ pub use custom_endpoint::{CustomEndpoint, CustomEndpointKind, CustomEndpointMemb
 pub use global_membership::{GlobalMembership, SecondaryRebuild, WriteHistoryId, WriterDemotion};
 pub use major_upgrade::{ClusterMajorUpgrade, ClusterUpgradeHistory};
 pub use member::{
-    ClusterMember, MemberDesiredState, MemberIdentifierIndex, PendingMemberChanges,
+    ClusterMember, ClusterMemberRunIntent, MemberIdentifierIndex, PendingMemberChanges,
     QueuedMemberOperation,
 };
 pub use parameter_group::ClusterParameterGroup;
 pub use report::{
-    AuroraEngineState, AuroraMemberReport, STORAGE_DETAIL, SegmentCopyProgress, SegmentHealth,
+    AuroraEngineState, AuroraMemberReport, STORAGE_DETAIL, SegmentHealth, SegmentRepairProgress,
     SegmentReport, VolumeReport, VolumeWriterReport, few_segments,
 };
 pub use restore::{ClusterRestore, ClusterRestoreSource};
@@ -47,6 +47,6 @@ pub use trial_restore::{
     ClusterTrialRestore, ClusterTrialRestoreHistory, PassedClusterTrialRestore,
 };
 pub use volume::{
-    CloneSourceGroup, ProtectionGroup, SegmentPlacement, VolumeCloneSource, VolumeRecord,
+    ProtectionGroup, SegmentPlacement, SourceProtectionGroup, VolumeCloneSource, VolumeRecord,
 };
 pub use volume_copy::{VolumeCopyAttempt, VolumeCopyAttemptId};

@@ -81,7 +81,7 @@ pub struct SegmentReport {
     /// The segment's health.
     pub health: SegmentHealth,
     /// The progress of copying this segment from its peers, while that runs.
-    pub repair: Option<SegmentCopyProgress>,
+    pub repair: Option<SegmentRepairProgress>,
 }
 
 /// A segment's health.
@@ -100,7 +100,7 @@ pub enum SegmentHealth {
 
 /// The progress of copying a segment's pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SegmentCopyProgress {
+pub struct SegmentRepairProgress {
     /// The number of pages that the segment has copied so far.
     pub done: u64,
     /// The total number of pages that the segment must copy.

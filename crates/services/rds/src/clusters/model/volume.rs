@@ -45,12 +45,12 @@ pub struct VolumeCloneSource {
     /// The id of the read view that pins the source's pages until all segments are forked.
     pub view: u64,
     /// The source of each of the clone's initial protection groups, by group index.
-    pub groups: Vec<CloneSourceGroup>,
+    pub groups: Vec<SourceProtectionGroup>,
 }
 
 /// The protection group of a clone's source volume from which one group of the clone forks its initial segments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CloneSourceGroup {
+pub struct SourceProtectionGroup {
     /// The source group's last record at or below the VDL.
     pub tail: Lsn,
     /// Maps each of the clone's segments to the source segment that it is forked from, both by copy number.

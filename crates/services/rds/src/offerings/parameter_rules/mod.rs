@@ -2,19 +2,19 @@
 //! on.
 //!
 //! A free-text parameter may name a file, a program or a library, including one that a later version adds. So it can be set only if
-//! a rule says [`ParameterRule::Open`].
+//! a rule says [`EngineParameterTreatment::Open`].
 
-mod lookup;
 pub(super) mod mysql;
+mod name_patterns;
 pub(super) mod postgres;
 
 use crate::offerings::EngineProgram;
-use lookup::ParameterRuleTable;
-pub(super) use lookup::{ParameterRuleIndex, is_among};
+use name_patterns::ParameterRuleTable;
+pub(super) use name_patterns::{ParameterRuleIndex, is_among};
 
 /// How Quorate treats an engine parameter that a parameter group sets: it is passed to the engine, ignored or refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ParameterRule {
+pub enum EngineParameterTreatment {
     /// The parameter is passed to the engine, even if its value is free text.
     Open,
     /// The parameter is passed to the engine only if its value is one of these words. If the flag is true, the value may be a list
@@ -33,7 +33,7 @@ pub enum ParameterRule {
 
 /// The rule for a parameter, by its name in lower case.
 #[must_use]
-pub fn rule_of(program: EngineProgram, name: &str) -> Option<ParameterRule> {
+pub fn rule_of(program: EngineProgram, name: &str) -> Option<EngineParameterTreatment> {
     program
         .traits()
         .parameter_rules

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use super::ParameterRule::{Also, Open, Owned, Pinned, Recorded, Words};
+use super::EngineParameterTreatment::{Also, Open, Owned, Pinned, Recorded, Words};
 use super::{ParameterRuleIndex, ParameterRuleTable};
 
 const DURABLE: &str = "acknowledged commits and backups depend on the value that Quorate sets";

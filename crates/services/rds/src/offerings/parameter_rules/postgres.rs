@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use quorate_postgres::{ADMIN_ROLE, RECOVERY_TARGET};
 
-use super::ParameterRule::{Open, Owned, Pinned, Recorded, Words};
+use super::EngineParameterTreatment::{Open, Owned, Pinned, Recorded, Words};
 use super::{ParameterRuleIndex, ParameterRuleTable};
 
 const LOG: &str = "the node collects the engine's log and keeps it in files by the hour";

@@ -13,7 +13,9 @@ use crate::host::boot_clock::BootTime;
 use crate::host::config::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, BUSY_WITHIN, VOTE_TIMEOUT_MS};
 use crate::host::log::codec::{MetadataRowKind, encode};
 use crate::host::log::writer::QueuedLogWrite;
-use crate::host::types::{HostedLogEntry, LogId, SnapshotMeta, StorageError, Types, Vote};
+use crate::host::openraft_type_config::{
+    HostedLogEntry, LogId, SnapshotMeta, StorageError, Types, Vote,
+};
 
 const VOTE_SETTLES_MAX: Duration = Duration::from_millis(VOTE_TIMEOUT_MS);
 

@@ -10,18 +10,20 @@ use quorate_cipher::Cipher;
 
 use super::*;
 use crate::host::faults::InjectedFaults;
-use crate::host::machine_adapter::{AppliedPosition, DurableMachineAdapter, FlushScheduler};
+use crate::host::machine_adapter::{
+    AppliedPosition, DurableMachineAdapter, StateMachineFlushTrigger,
+};
+use crate::host::openraft_type_config::{LeaderId, StoredMembership, Types};
 use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
 use crate::host::state_machine::{DurableStateMachine, LoggedCommand};
-use crate::host::types::{LeaderId, StoredMembership, Types};
 use openraft::testing::{StoreBuilder, Suite};
 
 /// A test state machine that stores only its applied position.
 #[derive(Default)]
-struct PositionOnlyMachine(Mutex<Option<Vec<u8>>>);
+struct PositionOnlyTestMachine(Mutex<Option<Vec<u8>>>);
 
-impl DurableStateMachine for PositionOnlyMachine {
+impl DurableStateMachine for PositionOnlyTestMachine {
     fn mark(&self) -> io::Result<Option<Vec<u8>>> {
         Ok(self.0.lock().unwrap().clone())
     }
@@ -150,12 +152,16 @@ impl StoreBuilder<Types, SuiteLogWrapper, DurableMachineAdapter, TestLogFolder>
         let applied = DurableMachineAdapter {
             group: GroupId(3),
             kept: UninstalledSnapshotStore::open(&kept, &Cipher::ephemeral()).unwrap(),
-            machine: Arc::new(PositionOnlyMachine::default()),
+            machine: Arc::new(PositionOnlyTestMachine::default()),
             log: log.clone(),
             mark: AppliedPosition::default(),
             notifier: Arc::new(watch::Sender::new(None)),
             poison: disk.poison.clone(),
-            pace: Arc::new(FlushScheduler::new(u64::MAX, u64::MAX, Arc::default())),
+            pace: Arc::new(StateMachineFlushTrigger::new(
+                u64::MAX,
+                u64::MAX,
+                Arc::default(),
+            )),
             follower_delay: std::time::Duration::ZERO,
         };
         Ok((disk, SuiteLogWrapper(log), applied))

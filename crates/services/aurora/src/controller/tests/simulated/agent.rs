@@ -3,7 +3,7 @@
 use quorate_base::{Epoch, NodeId};
 use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::transitions::{self, ClusterChangeAuthor};
+use quorate_rds::clusters::record_changes::{self, MemberAgentAtEpoch};
 use quorate_rds::model::CopyLifecycleState;
 
 use super::super::region::TestRegion;
@@ -119,7 +119,7 @@ impl SimulatedAgent {
         }
         MemberStepInputs {
             desired: cluster.desired,
-            deleted: transitions::may_stop_deleted_member(cluster, &self.id),
+            deleted: record_changes::may_stop_deleted_member(cluster, &self.id),
             paused: cluster.members[&self.id].is_paused(),
             writes,
             epoch: cluster.epoch,
@@ -150,12 +150,14 @@ impl SimulatedAgent {
         let at = Some(self.view.epoch);
         match decide_member(&self.facts()) {
             MemberStep::StopAll | MemberStep::StopInOrder => self.end_all(),
-            MemberStep::NoteStopped => drop(self.change(region, transitions::member_stopped).await),
+            MemberStep::NoteStopped => {
+                self.change(region, record_changes::member_stopped).await;
+            }
             MemberStep::Pause => self.pause(region, storage).await,
             MemberStep::LetGo => {
                 self.end_all();
                 self.change(region, |cluster, at| {
-                    transitions::member_cleaned_up(cluster, at.member, at.node)
+                    record_changes::member_cleaned_up(cluster, at.member, at.node)
                 })
                 .await;
             }
@@ -169,7 +171,7 @@ impl SimulatedAgent {
             MemberStep::MountWriter | MemberStep::Seal => {
                 self.opened = at;
                 if self.broken == Some(InjectedBug::Claim)
-                    || self.change(region, transitions::volume_opened).await
+                    || self.change(region, record_changes::volume_opened).await
                 {
                     self.mount = ObservedMountState::Opening { at };
                 }
@@ -180,7 +182,7 @@ impl SimulatedAgent {
                 self.mount = ObservedMountState::Mounted { at };
             }
             MemberStep::MountReader => {
-                self.change(region, transitions::member_builds).await;
+                self.change(region, record_changes::member_builds).await;
                 self.follows = is_lucky && self.view.writer_runs();
                 (self.mount, self.rows) = (ObservedMountState::Opening { at: None }, storage.rows);
             }
@@ -214,33 +216,33 @@ impl SimulatedAgent {
                     .readers()
                     .any(|(_, reader)| reader.state == CopyLifecycleState::Running);
             self.change(region, |cluster, at| {
-                transitions::member_falls_asleep(cluster, at)
+                record_changes::member_falls_asleep(cluster, at)
                     .filter(|_| !is_followed && *cluster == self.view)
             })
             .await;
         } else if !member.sleeps() || self.mount != ObservedMountState::None {
             self.end_all();
-            storage.pauses += u64::from(self.change(region, transitions::member_sleeps).await);
+            storage.pauses += u64::from(self.change(region, record_changes::member_sleeps).await);
         }
     }
 
     async fn restart(&mut self, region: &TestRegion) {
-        self.change(region, transitions::member_builds).await;
+        self.change(region, record_changes::member_builds).await;
         self.engine = ObservedEngineState::Down;
         if self.follows {
             self.end_all();
         }
-        self.change(region, transitions::member_rebooted).await;
+        self.change(region, record_changes::member_rebooted).await;
     }
 
     /// Changes the cluster's newest record, using the epoch from this agent's possibly stale view.
     async fn change(
         &self,
         region: &TestRegion,
-        change: impl Fn(&Cluster, &ClusterChangeAuthor<'_>) -> Option<Cluster>,
+        change: impl Fn(&Cluster, &MemberAgentAtEpoch<'_>) -> Option<Cluster>,
     ) -> bool {
         let stored = region.cluster().await;
-        let at = ClusterChangeAuthor {
+        let at = MemberAgentAtEpoch {
             member: &self.id,
             node: &self.node,
             epoch: self.view.epoch,
@@ -252,7 +254,7 @@ impl SimulatedAgent {
         };
         region
             .catalog
-            .commit(transitions::change(&stored, &record))
+            .commit(record_changes::change(&stored, &record))
             .await
             .unwrap();
         true
@@ -263,10 +265,10 @@ pub(super) fn address_of(member: &str) -> std::net::SocketAddr {
     address(member[1..].parse().unwrap())
 }
 
-fn serves(cluster: &Cluster, at: &ClusterChangeAuthor<'_>) -> Option<Cluster> {
-    let Some(record) = transitions::writer_serves(cluster, at, address_of(at.member)) else {
-        return transitions::reader_runs(cluster, at, address_of(at.member));
+fn serves(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>) -> Option<Cluster> {
+    let Some(record) = record_changes::writer_serves(cluster, at, address_of(at.member)) else {
+        return record_changes::reader_runs(cluster, at, address_of(at.member));
     };
     let fingerprint = cluster.settings.master_verifier.fingerprint();
-    transitions::credentials_taken(&record, at, &fingerprint).or(Some(record))
+    record_changes::credentials_taken(&record, at, &fingerprint).or(Some(record))
 }

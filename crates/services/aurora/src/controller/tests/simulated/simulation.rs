@@ -10,10 +10,10 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{CatalogError, PlannedCatalogChange};
 use quorate_rds::clusters::fixture::NOW;
 use quorate_rds::clusters::model::{
-    CapacityInHalfAcus, Cluster, ClusterStatus, MemberDesiredState, QueuedClusterOperation,
+    CapacityInHalfAcus, Cluster, ClusterMemberRunIntent, ClusterStatus, QueuedClusterOperation,
     QueuedMemberOperation, SERVERLESS_CLASS, ServerlessScaling,
 };
-use quorate_rds::clusters::transitions;
+use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{DesiredInstanceState, InstanceStatus};
 
 use super::super::region::{REPLACE_AFTER_MS, TestRegion, desire, new_cluster, node};
@@ -130,7 +130,7 @@ impl ClusterSimulation {
         self.region.is_idle = !self.is_calm;
         let endpoint = format!("rds:m{}", self.chance.random_range(1..=3));
         if (self.is_calm || self.chance.random_ratio(1, 5))
-            && let Some(record) = transitions::resumed_for_endpoint(
+            && let Some(record) = record_changes::resumed_for_endpoint(
                 "c",
                 &self.region.cluster().await.record,
                 &endpoint,
@@ -237,7 +237,7 @@ impl ClusterSimulation {
                     .extend(new_cluster(3).members.remove_entry(&id)),
                 (ClusterStatus::Available, Some(member), 1) => {
                     (member.desired, member.status) =
-                        (MemberDesiredState::Deleted, InstanceStatus::Deleting)
+                        (ClusterMemberRunIntent::Deleted, InstanceStatus::Deleting)
                 }
                 (ClusterStatus::Available, Some(member), 2 | 3) => {
                     member.order = Some(QueuedMemberOperation::Reboot)

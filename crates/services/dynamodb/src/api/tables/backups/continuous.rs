@@ -8,12 +8,12 @@ use quorate_control::{StoredRecord, Txn, retry};
 use crate::api::constraints::{JsonRequestBody, check};
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
-use crate::api::response::seconds;
-use crate::api::tables::backups::source_table;
+use crate::api::response_format::seconds;
+use crate::api::tables::backups::begin_backup;
 use crate::api::tables::describe_and_list::named_table;
 use crate::backups::close;
 use crate::model::{
-    BackupRestorePoint, BackupState, DAYS_MAX, TableBackupOrigin, TableBackupRecord, TableRecord,
+    BackupRestorePoint, BackupState, DAYS_MAX, TableBackupKind, TableBackupRecord, TableRecord,
     TableStatus,
 };
 
@@ -35,14 +35,14 @@ pub(in crate::api::tables) async fn describe(
     context: &RequestContext<'_>,
     body: &JsonRequestBody<'_>,
 ) -> Result<Value, ApiError> {
-    let table = source_table::table(context, named_table(context, body)?).await?;
+    let table = begin_backup::table(context, named_table(context, body)?).await?;
     let recovery = match backup_of(context, &table.record)
         .await?
         .map(|stored| stored.record)
     {
         Some(
             backup @ TableBackupRecord {
-                kind: TableBackupOrigin::Continuous(days),
+                kind: TableBackupKind::Continuous(days),
                 ..
             },
         ) => {
@@ -78,7 +78,7 @@ pub(in crate::api::tables) async fn update(
         switch(
             context,
             name,
-            days.map(|days| TableBackupOrigin::Continuous(days as u64)),
+            days.map(|days| TableBackupKind::Continuous(days as u64)),
         )
     })
     .await?;
@@ -88,10 +88,10 @@ pub(in crate::api::tables) async fn update(
 async fn switch(
     context: &RequestContext<'_>,
     name: &str,
-    wanted: Option<TableBackupOrigin>,
+    wanted: Option<TableBackupKind>,
 ) -> Result<(), CatalogUpdateError> {
     let catalog = context.catalog();
-    let table = source_table::table(context, name).await?;
+    let table = begin_backup::table(context, name).await?;
     match (
         backup_of(context, &table.record).await?,
         wanted,
@@ -101,13 +101,13 @@ async fn switch(
         // Disabling PITR deletes the continuous backup. That also unblocks the deletion of a table whose final backup cannot be
         // made.
         (Some(backup), None, _) => Ok(close(catalog, &backup, BackupState::Deleting).await?),
-        (_, Some(_), TableStatus::Deleting) => Err(source_table::no_table(name).into()),
+        (_, Some(_), TableStatus::Deleting) => Err(begin_backup::no_table(name).into()),
         (_, Some(_), TableStatus::Creating) => {
             let why =
                 format!("Backups are being enabled for the table: {name}. Please retry later");
             Err(ApiError::dynamodb("ContinuousBackupsUnavailableException", why).into())
         }
-        (None, Some(kind), _) => source_table::begin(context, &table, kind).await.map(drop),
+        (None, Some(kind), _) => begin_backup::begin(context, &table, kind).await.map(drop),
         (Some(backup), Some(kind), _) => {
             let txn = Txn::new().require(&table).replace(
                 &backup,
@@ -140,7 +140,7 @@ impl PitrEnabledTable {
         context: &RequestContext<'_>,
         name: &str,
     ) -> Result<PitrEnabledTable, ApiError> {
-        let table = source_table::table(context, name).await?.record;
+        let table = begin_backup::table(context, name).await?.record;
         let backup = backup_of(context, &table)
             .await?
             .ok_or_else(|| not_enabled(name))?;

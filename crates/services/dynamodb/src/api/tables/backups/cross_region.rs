@@ -7,11 +7,11 @@ use quorate_control::{CatalogError, StoredRecord};
 use quorate_kms::KeyUseError;
 use quorate_neighbours::{NeighbourError, NeighbourRegion};
 
+use super::begin_backup::no_table;
 use super::continuous::{PitrEnabledTable, not_enabled};
-use super::source_table::no_table;
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::backups::cross_region::{BACKUP, CrossRegionPitrSource, RECOVERY};
+use crate::backups::cross_region_restore::{BACKUP, CrossRegionPitrSource, RECOVERY};
 use crate::model::{BackupState, TableBackupRecord};
 
 /// A table or a backup of another region.

@@ -10,13 +10,14 @@ use quorate_dynamo_files::TypedItemEncoding;
 use crate::api::constraints::{JsonFields, required};
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
-use crate::api::response::seconds;
+use crate::api::response_format::seconds;
 use crate::api::tables::backups::continuous::PitrEnabledTable;
-use crate::api::tables::backups::export_import::{
+use crate::api::tables::backups::export_import_common::{
     EXPORTS, ExportImportCommonParams, TEXT_CHARS_MAX, answer, new_id,
 };
 use crate::model::{
-    DAY_MS, ExportImportJob, ExportImportTotals, ExportOrImport, ExportSettings, IncrementalExport,
+    DAY_MS, ExportImportRecord, ExportImportResult, ExportOrImport, ExportSettings,
+    IncrementalExport,
 };
 
 const BAD_TIME: &str = "InvalidExportTimeException";
@@ -107,9 +108,9 @@ fn read_times(
 /// The response fields that only exports have.
 pub(super) fn response_fields(
     id: &str,
-    transfer: &ExportImportJob,
+    transfer: &ExportImportRecord,
     export: &ExportSettings,
-    tally: Option<&ExportImportTotals>,
+    tally: Option<&ExportImportResult>,
 ) -> Value {
     let tally = tally.filter(|tally| tally.failure.is_none());
     let point_in_time = seconds(export.of.point_in_time);

@@ -9,14 +9,14 @@ use quorate_dynamo_files::{Compression, FileFormat, TypedItemEncoding};
 use crate::api::constraints::{JsonFields, required};
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
-use crate::api::tables::backups::export_import::{
+use crate::api::tables::backups::begin_backup::require_archive;
+use crate::api::tables::backups::export_import_common::{
     ExportImportCommonParams, IMPORTS, answer, new_id,
 };
-use crate::api::tables::backups::source_table::require_archive;
 use crate::api::tables::create::{insert, requested_table};
 use crate::api::tables::describe::{billing_mode, table_description};
 use crate::model::{
-    ExportImportTotals, ExportOrImport, ImportSettings, NewTableDataSource, S3Location,
+    ExportImportResult, ExportOrImport, ImportSettings, NewTableDataSource, S3Location,
     TableBillingMode, TableRecord,
 };
 
@@ -112,7 +112,7 @@ pub(super) fn response_fields(
     context: &RequestContext<'_>,
     place: &S3Location,
     import: &ImportSettings,
-    tally: Option<&ExportImportTotals>,
+    tally: Option<&ExportImportResult>,
 ) -> Value {
     let table = table_description(context, &import.table_name, &import.table);
     let (format, options) = match &import.format {

@@ -7,12 +7,12 @@ use quorate_control::{StoredRecord, retry};
 use crate::api::constraints::{JsonFields, check, required, split_subresource_arn};
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
-use crate::api::response::{page, present, seconds};
-use crate::api::tables::backups::source_table;
+use crate::api::response_format::{page, present, seconds};
+use crate::api::tables::backups::begin_backup;
 use crate::api::tables::describe::{billing_mode, table_description};
 use crate::backups::{close, is_read};
 use crate::model::{
-    BackupState, TableBackupOrigin, TableBackupRecord, TableRecord, TableStatus, TtlStatus,
+    BackupState, TableBackupKind, TableBackupRecord, TableRecord, TableStatus, TtlStatus,
 };
 
 const PAGE_MAX: usize = 100;
@@ -29,10 +29,10 @@ pub(in crate::api::tables) async fn create(
         violations.length(at, name, 3, 255);
     })?;
     let begin = || async {
-        source_table::begin(
+        begin_backup::begin(
             context,
-            &source_table::table(context, table).await?,
-            TableBackupOrigin::Asked(name.to_owned()),
+            &begin_backup::table(context, table).await?,
+            TableBackupKind::Asked(name.to_owned()),
         )
         .await
     };
@@ -41,8 +41,7 @@ pub(in crate::api::tables) async fn create(
 
 /// Whether the API lists this backup. Continuous backups and those being deleted are hidden.
 fn is_visible(backup: &TableBackupRecord) -> bool {
-    backup.state != BackupState::Deleting
-        && !matches!(backup.kind, TableBackupOrigin::Continuous(_))
+    backup.state != BackupState::Deleting && !matches!(backup.kind, TableBackupKind::Continuous(_))
 }
 
 pub(super) async fn find(
@@ -78,7 +77,7 @@ pub(in crate::api::tables) async fn delete(
     fields.all_known()?;
     let deleted = retry(|| async {
         let backup = find(context, arn).await?;
-        if backup.record.kind == TableBackupOrigin::OfDeleted {
+        if backup.record.kind == TableBackupKind::OfDeleted {
             let why = format!(
                 "User is not allowed to delete the system backup with arn {arn}. It expires by itself"
             );
@@ -149,7 +148,7 @@ fn size(backup: &TableBackupRecord) -> (u64, u64) {
 
 fn details(context: &RequestContext<'_>, backup: &TableBackupRecord) -> Value {
     let (kind, name) = match &backup.kind {
-        TableBackupOrigin::Asked(name) => ("USER", name.clone()),
+        TableBackupKind::Asked(name) => ("USER", name.clone()),
         _ => (
             "SYSTEM",
             format!("{}$DeletedTableBackup", backup.table_name),

@@ -17,10 +17,10 @@ use crate::api::tables::request::{
     IndexDefinitionRequest, KeySchemaElementRequest, SseSpecificationParam, ThroughputParams,
     check_billing,
 };
-use crate::api::tables::validation::{self, ThroughputOwner};
+use crate::api::tables::validation::{self, ThroughputSettingTarget};
 use crate::model::{
     BackupRestorePoint, BackupState, IndexStatus, KeySchemaEntry, NewTableDataSource,
-    TableBackupRecord, TableBillingMode, TableClass, TableRecord, ThroughputSettings,
+    TableBackupRecord, TableBillingMode, TableClass, TableOrIndexThroughput, TableRecord,
 };
 
 pub(in crate::api::tables) async fn from_backup(
@@ -216,11 +216,11 @@ impl<'j> RestoreTargetTable<'j> {
             Some(_) => TableBillingMode::Provisioned,
             None => source.billing,
         };
-        let throughput = |owner: ThroughputOwner<'_>,
-                          had: &ThroughputSettings,
+        let throughput = |owner: ThroughputSettingTarget<'_>,
+                          had: &TableOrIndexThroughput,
                           provisioned,
                           on_demand| match (provisioned, on_demand) {
-            (None, None) if billing == source.billing => Ok(ThroughputSettings {
+            (None, None) if billing == source.billing => Ok(TableOrIndexThroughput {
                 increased_at: None,
                 decreased_at: None,
                 ..had.clone()
@@ -232,7 +232,7 @@ impl<'j> RestoreTargetTable<'j> {
             billing,
             on_demand_since: (billing == TableBillingMode::PayPerRequest).then_some(now),
             throughput: throughput(
-                ThroughputOwner::Table,
+                ThroughputSettingTarget::Table,
                 &source.throughput,
                 self.provisioned,
                 self.on_demand,
@@ -264,7 +264,7 @@ impl<'j> RestoreTargetTable<'j> {
                 (requested.provisioned, requested.on_demand)
             });
             index.throughput = throughput(
-                ThroughputOwner::Index(&index.name),
+                ThroughputSettingTarget::Index(&index.name),
                 &index.throughput,
                 provisioned,
                 on_demand,

@@ -3,7 +3,7 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{RegionLinkError, Txn, retry};
-use quorate_dynamo_global::{RegionalReplica, ReplicaLifecycle, ReplicationError};
+use quorate_dynamo_global::{RegionalMembershipEntry, ReplicaLifecycle, ReplicationError};
 use quorate_dynamo_store::RegionalReplicaId;
 
 use crate::api::context::{CatalogUpdateError, RequestContext};
@@ -12,9 +12,9 @@ use crate::api::tables::delete::protected;
 use crate::api::tables::replicas::request::{
     ReplicaUpdateAction, ReplicaUpdateKind, ReplicaUpdatesRequest,
 };
-use crate::global_tables::{POLL, RemoteTablePrecheck};
+use crate::global_tables::{POLL, RemoteReplicaUpdateFacts};
 use crate::model::{
-    GlobalTableState, StreamImageSelection, TableBillingMode, TableRecord, TableStatus,
+    GlobalTableMembersAndSettings, StreamImageSelection, TableBillingMode, TableRecord, TableStatus,
 };
 
 /// Changes the replicas, and returns the table as the answer shows it.
@@ -77,7 +77,7 @@ pub(in crate::api::tables) fn check_settings(
 /// Checks that this one replica of a global table may be deleted, while the other replicas stay.
 pub(in crate::api::tables) fn check_deletion(
     name: &str,
-    global: &GlobalTableState,
+    global: &GlobalTableMembersAndSettings,
     member: RegionalReplicaId,
 ) -> Result<(), ApiError> {
     // A replica may be deleted while it is still being created.
@@ -159,7 +159,7 @@ impl ReplicaUpdateContext<'_> {
         }
         let region = self.context.region.name.clone();
         let mut global = record.global.take().unwrap_or_else(|| {
-            Box::new(GlobalTableState::begin(
+            Box::new(GlobalTableMembersAndSettings::begin(
                 self.name,
                 &record,
                 RegionalReplicaId(rand::random()),
@@ -233,7 +233,7 @@ impl ReplicaUpdateContext<'_> {
     fn act(
         &self,
         action: &ReplicaUpdateAction,
-        global: &mut GlobalTableState,
+        global: &mut GlobalTableMembersAndSettings,
     ) -> Result<(), ApiError> {
         let mut overrides = action.overrides.clone();
         // Drop the replica's overrides for GSIs that the table does not have, as AWS ignores them.
@@ -243,9 +243,12 @@ impl ReplicaUpdateContext<'_> {
         match (action.verb, self.member_of(action).map(|(id, _)| id)) {
             (ReplicaUpdateKind::Create, None) => {
                 self.context.require_key(self.table)?;
-                let member = RegionalReplica {
+                let member = RegionalMembershipEntry {
                     is_witness: action.is_witness,
-                    ..RegionalReplica::new(action.region.clone(), ReplicaLifecycle::Creating)
+                    ..RegionalMembershipEntry::new(
+                        action.region.clone(),
+                        ReplicaLifecycle::Creating,
+                    )
                 };
                 global.add(
                     RegionalReplicaId(rand::random()),
@@ -290,7 +293,7 @@ impl ReplicaUpdateContext<'_> {
         Ok(())
     }
 
-    fn members(&self) -> impl Iterator<Item = (RegionalReplicaId, &RegionalReplica)> {
+    fn members(&self) -> impl Iterator<Item = (RegionalReplicaId, &RegionalMembershipEntry)> {
         self.table.global.iter().flat_map(|global| {
             global
                 .group
@@ -302,7 +305,7 @@ impl ReplicaUpdateContext<'_> {
     fn member_of(
         &self,
         action: &ReplicaUpdateAction,
-    ) -> Option<(RegionalReplicaId, &RegionalReplica)> {
+    ) -> Option<(RegionalReplicaId, &RegionalMembershipEntry)> {
         self.members().find(|(_, member)| {
             (&member.region, member.is_witness) == (&action.region, action.is_witness)
         })
@@ -370,10 +373,10 @@ impl ReplicaUpdateContext<'_> {
     async fn inspect(
         &self,
         ReplicaUpdateAction { region, .. }: &ReplicaUpdateAction,
-    ) -> Result<RemoteTablePrecheck, ApiError> {
+    ) -> Result<RemoteReplicaUpdateFacts, ApiError> {
         let links = &self.context.region.links;
         let why = match links
-            .call::<_, Result<RemoteTablePrecheck, ReplicationError>>(region, POLL, &self.name)
+            .call::<_, Result<RemoteReplicaUpdateFacts, ReplicationError>>(region, POLL, &self.name)
             .await
         {
             Ok(Ok(polled)) => return Ok(polled),

@@ -3,10 +3,10 @@
 use serde_json::{Map, Value, json};
 
 use quorate_base::Arn;
-use quorate_dynamo_global::{RegionalReplica, ReplicaLifecycle};
+use quorate_dynamo_global::{RegionalMembershipEntry, ReplicaLifecycle};
 
 use crate::api::context::RequestContext;
-use crate::api::response::present;
+use crate::api::response_format::present;
 use crate::api::tables::describe::class_name;
 use crate::model::{ReadThroughputOverrides, ReplicaOverrides, TableRecord, TableStatus};
 
@@ -33,7 +33,7 @@ pub(in crate::api::tables) fn describe(
             .collect(),
     );
     if !witnesses.is_empty() {
-        let one = |member: &RegionalReplica| json!({ "RegionName": member.region, "WitnessStatus": status(member) });
+        let one = |member: &RegionalMembershipEntry| json!({ "RegionName": member.region, "WitnessStatus": status(member) });
         put(
             "GlobalTableWitnesses",
             witnesses.iter().map(|(_, member)| one(member)).collect(),
@@ -49,7 +49,7 @@ pub(in crate::api::tables) fn describe(
     }
 }
 
-fn status(member: &RegionalReplica) -> &'static str {
+fn status(member: &RegionalMembershipEntry) -> &'static str {
     match member.state {
         ReplicaLifecycle::Creating => "CREATING",
         ReplicaLifecycle::Active => "ACTIVE",
@@ -63,7 +63,7 @@ fn replica(
     context: &RequestContext<'_>,
     name: &str,
     table: &TableRecord,
-    member: &RegionalReplica,
+    member: &RegionalMembershipEntry,
     overrides: &ReplicaOverrides,
 ) -> Value {
     let arn = Arn {

@@ -16,7 +16,7 @@ use crate::api::{DynamoDbRegion, DynamoDbService, EmptyTableStats};
 use crate::controller::{ReplicaPlacer, decide_table};
 use crate::model::{PartitionRecord, PartitionState, TableNumberCounters, TableRecord};
 use crate::routing::{PartitionClient, RoutingTable};
-use crate::throttle::ThroughputLimiter;
+use crate::throttle::GatewayCapacityCache;
 
 /// The test fixture: the DynamoDB service and its in-memory catalog.
 pub(super) struct ApiFixture {
@@ -38,7 +38,7 @@ impl ApiFixture {
             catalog: catalog.clone(),
             calls: Arc::new(calls(&catalog)),
             figures: Arc::new(EmptyTableStats),
-            limits: ThroughputLimiter::default(),
+            limits: GatewayCapacityCache::default(),
             is_for_tests: false,
         };
         ApiFixture {

@@ -4,6 +4,6 @@ mod arbitrary_bodies;
 mod create;
 mod fixture;
 mod lifecycle;
-mod resources;
+mod tags_policies_limits;
 mod ttl;
 mod update;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::api::error::ApiError;
 use crate::api::tables::update::request::UpdateTableRequest;
-use crate::api::tables::validation::{ThroughputOwner, bounds};
+use crate::api::tables::validation::{ThroughputSettingTarget, bounds};
 
 /// Checks that the request's parameters are compatible.
 pub(super) fn check(request: &UpdateTableRequest<'_>) -> Result<(), ApiError> {
@@ -17,7 +17,7 @@ pub(super) fn check(request: &UpdateTableRequest<'_>) -> Result<(), ApiError> {
     index_updates(request)?;
     alone(request)?;
     if let Some(units) = request.provisioned {
-        bounds(ThroughputOwner::Table, units)?;
+        bounds(ThroughputSettingTarget::Table, units)?;
     }
     Ok(())
 }

@@ -6,8 +6,8 @@ use crate::api::error::ApiError;
 use crate::api::tables::describe::{decreases_today, warm_units};
 use crate::api::tables::request::ThroughputParams;
 use crate::api::tables::update::{UpdateTableContext, busy};
-use crate::api::tables::validation::{ThroughputOwner, bounds, on_demand, warm};
-use crate::model::{IndexStatus, TableBillingMode, TableRecord, ThroughputSettings};
+use crate::api::tables::validation::{ThroughputSettingTarget, bounds, on_demand, warm};
+use crate::model::{IndexStatus, TableBillingMode, TableOrIndexThroughput, TableRecord};
 
 /// Throughput can be lowered this many times a day, and after that once an hour.
 const DECREASES_FREE: u32 = 4;
@@ -48,7 +48,7 @@ impl UpdateTableContext<'_> {
             _ => {
                 if let Some(units) = request.provisioned {
                     set_provisioned(
-                        ThroughputOwner::Table,
+                        ThroughputSettingTarget::Table,
                         units,
                         &mut record.throughput,
                         self.now,
@@ -59,7 +59,7 @@ impl UpdateTableContext<'_> {
         }
         if let Some(units) = request.on_demand {
             on_demand(
-                ThroughputOwner::Table,
+                ThroughputSettingTarget::Table,
                 billing,
                 units,
                 &mut record.throughput,
@@ -68,7 +68,7 @@ impl UpdateTableContext<'_> {
         if let Some(units) = request.warm {
             let current = warm_units(billing, &record.throughput);
             warm(
-                ThroughputOwner::Table,
+                ThroughputSettingTarget::Table,
                 units,
                 current,
                 &mut record.throughput,
@@ -97,7 +97,7 @@ impl UpdateTableContext<'_> {
         }
         record.billing = TableBillingMode::Provisioned;
         if let Some(units) = self.request.provisioned {
-            let (read, write) = bounds(ThroughputOwner::Table, units)?;
+            let (read, write) = bounds(ThroughputSettingTarget::Table, units)?;
             record.throughput.read = read;
             record.throughput.write = write;
         }
@@ -124,23 +124,23 @@ impl UpdateTableContext<'_> {
 }
 
 /// Clears the provisioned throughput. The warm throughput is preserved.
-fn release(throughput: &mut ThroughputSettings) {
+fn release(throughput: &mut TableOrIndexThroughput) {
     keep_warm(throughput);
     throughput.read = 0;
     throughput.write = 0;
 }
 
 /// Preserves the warm throughput, which never decreases.
-fn keep_warm(throughput: &mut ThroughputSettings) {
+fn keep_warm(throughput: &mut TableOrIndexThroughput) {
     throughput.warm_read = throughput.warm_read.max(Some(throughput.read));
     throughput.warm_write = throughput.warm_write.max(Some(throughput.write));
 }
 
 /// Changes provisioned throughput and notes when.
 pub(super) fn set_provisioned(
-    owner: ThroughputOwner<'_>,
+    owner: ThroughputSettingTarget<'_>,
     units: ThroughputParams,
-    throughput: &mut ThroughputSettings,
+    throughput: &mut TableOrIndexThroughput,
     now: UnixMillis,
 ) -> Result<(), ApiError> {
     let (read, write) = bounds(owner, units)?;
@@ -167,12 +167,14 @@ pub(super) fn set_provisioned(
     Ok(())
 }
 
-fn unchanged(owner: ThroughputOwner<'_>, throughput: &ThroughputSettings) -> ApiError {
-    let ThroughputSettings { read, write, .. } = throughput;
+fn unchanged(owner: ThroughputSettingTarget<'_>, throughput: &TableOrIndexThroughput) -> ApiError {
+    let TableOrIndexThroughput { read, write, .. } = throughput;
     // AWS's error message calls a GSI "the index" the first time, and "index" afterwards.
     let (which, whose) = match owner {
-        ThroughputOwner::Table => (String::from("the table"), String::from("the table")),
-        ThroughputOwner::Index(name) => (format!("the index {name}"), format!("index {name}")),
+        ThroughputSettingTarget::Table => (String::from("the table"), String::from("the table")),
+        ThroughputSettingTarget::Index(name) => {
+            (format!("the index {name}"), format!("index {name}"))
+        }
     };
     ApiError::validation(format!(
         "The provisioned throughput for {which} will not change. The requested value equals the current value. Current \

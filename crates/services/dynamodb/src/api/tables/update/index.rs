@@ -10,11 +10,11 @@ use crate::api::tables::request::{
 use crate::api::tables::update::billing::set_provisioned;
 use crate::api::tables::update::{UpdateTableContext, busy};
 use crate::api::tables::validation::{
-    GLOBAL_MAX, IndexValidationContext, ThroughputOwner, attributes, bounds, keys_are_defined,
-    on_demand, one_global, projected, warm,
+    GLOBAL_MAX, IndexValidationContext, ThroughputSettingTarget, attributes, bounds,
+    keys_are_defined, on_demand, one_global, projected, warm,
 };
 use crate::model::{
-    AttributeDefinition, IndexBackfillMethod, IndexNumber, IndexStatus, KeySchemaEntry,
+    AttributeDefinition, IndexBackfillState, IndexNumber, IndexStatus, KeySchemaEntry,
     TableBillingMode, TableRecord,
 };
 
@@ -70,19 +70,35 @@ impl UpdateTableContext<'_> {
             // `set_provisioned` refuses a GSI throughput that equals the current one. After a switch to provisioned billing the GSI
             // has no throughput yet, so the next match arm skips that check.
             (TableBillingMode::Provisioned, Some(units)) if !switched || throughput.read > 0 => {
-                set_provisioned(ThroughputOwner::Index(name), units, throughput, self.now)?;
+                set_provisioned(
+                    ThroughputSettingTarget::Index(name),
+                    units,
+                    throughput,
+                    self.now,
+                )?;
             }
             (TableBillingMode::Provisioned, Some(units)) => {
-                (throughput.read, throughput.write) = bounds(ThroughputOwner::Index(name), units)?;
+                (throughput.read, throughput.write) =
+                    bounds(ThroughputSettingTarget::Index(name), units)?;
             }
             (_, None) => {}
         }
         if let Some(units) = request.on_demand {
-            on_demand(ThroughputOwner::Index(name), billing, units, throughput)?;
+            on_demand(
+                ThroughputSettingTarget::Index(name),
+                billing,
+                units,
+                throughput,
+            )?;
         }
         if let Some(units) = request.warm {
             let current = warm_units(billing, throughput);
-            warm(ThroughputOwner::Index(name), units, current, throughput)?;
+            warm(
+                ThroughputSettingTarget::Index(name),
+                units,
+                current,
+                throughput,
+            )?;
         }
         index.status = IndexStatus::Updating;
         Ok(())
@@ -129,7 +145,7 @@ impl UpdateTableContext<'_> {
             )
         })?);
         let mut index = one_global(unfinished, request, number)?;
-        index.fill = IndexBackfillMethod::AwaitsSeeds;
+        index.fill = IndexBackfillState::AwaitsSeeds;
         define(&keys, &given, record)?;
         record.last_index = number;
         record.global_indexes.push(index);

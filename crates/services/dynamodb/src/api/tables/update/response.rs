@@ -1,6 +1,6 @@
 //! `UpdateTable`'s response while the change is in progress.
 
-use crate::model::{TableBillingMode, TableRecord, ThroughputSettings};
+use crate::model::{TableBillingMode, TableOrIndexThroughput, TableRecord};
 
 /// The table as the `UpdateTable` response shows it. It keeps the old provisioned throughput; the new values appear once the table
 /// is `ACTIVE`. Source: the example of `UpdateTable` in the API reference.
@@ -10,7 +10,7 @@ pub(super) fn answered(mut record: TableRecord, before: &TableRecord) -> TableRe
     {
         return record;
     }
-    let keep = |view: &mut ThroughputSettings, held: &ThroughputSettings| {
+    let keep = |view: &mut TableOrIndexThroughput, held: &TableOrIndexThroughput| {
         view.read = held.read;
         view.write = held.write;
     };

@@ -9,9 +9,9 @@ use crate::api::tables::request::{
 use crate::api::tables::validation::keys::{
     definitions_are_used, keys_are_defined, multi_attribute_key, pair,
 };
-use crate::api::tables::validation::throughput::{self, ThroughputOwner};
+use crate::api::tables::validation::throughput::{self, ThroughputSettingTarget};
 use crate::model::{
-    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillMethod, IndexNumber, IndexStatus,
+    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillState, IndexNumber, IndexStatus,
     KeySchemaEntry, LocalSecondaryIndexSpec, Projection, TableBillingMode,
 };
 
@@ -93,7 +93,7 @@ pub(in crate::api::tables) fn one_global(
     multi_attribute_key(&keys, SIDE_MAX)?;
     let projection = projection(request)?;
     let throughput = throughput::created(
-        ThroughputOwner::Index(name),
+        ThroughputSettingTarget::Index(name),
         table.billing,
         request.provisioned,
         request.on_demand,
@@ -106,7 +106,7 @@ pub(in crate::api::tables) fn one_global(
         projection,
         status: IndexStatus::Creating,
         backfilling: false,
-        fill: IndexBackfillMethod::Logged,
+        fill: IndexBackfillState::Logged,
         throughput,
     })
 }

@@ -15,7 +15,8 @@ pub(super) use policy::policy;
 pub(super) use settings::{sse, stream_at_creation, table_class};
 pub(super) use tags::{TAGS_MAX, tag_key, tags, too_many as too_many_tags};
 pub(super) use throughput::{
-    ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE, ThroughputOwner, bounds, created, on_demand, warm,
+    ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE, ThroughputSettingTarget, bounds, created, on_demand,
+    warm,
 };
 
 pub(crate) use throughput::TABLE_UNITS_MAX;

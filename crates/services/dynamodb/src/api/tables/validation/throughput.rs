@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::api::error::ApiError;
 use crate::api::tables::request::ThroughputParams;
-use crate::model::{TableBillingMode, ThroughputSettings};
+use crate::model::{TableBillingMode, TableOrIndexThroughput};
 
 /// AWS's default quota of provisioned units per table or index; `DescribeLimits` reports it.
 pub(crate) const TABLE_UNITS_MAX: i64 = 40_000;
@@ -17,31 +17,31 @@ pub(in crate::api::tables) const ON_DEMAND_WARM_WRITE: u64 = 4_000;
 
 /// The table or GSI that a throughput setting belongs to.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::api::tables) enum ThroughputOwner<'a> {
+pub(in crate::api::tables) enum ThroughputSettingTarget<'a> {
     /// The throughput setting is the base table's.
     Table,
     /// The GSI with this name.
     Index(&'a str),
 }
 
-impl fmt::Display for ThroughputOwner<'_> {
+impl fmt::Display for ThroughputSettingTarget<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ThroughputOwner::Table => f.write_str("table"),
-            ThroughputOwner::Index(name) => write!(f, "index {name}"),
+            ThroughputSettingTarget::Table => f.write_str("table"),
+            ThroughputSettingTarget::Index(name) => write!(f, "index {name}"),
         }
     }
 }
 
 /// Validates and builds the throughput settings of a DynamoDB table or GSI that is being created.
 pub(in crate::api::tables) fn created(
-    owner: ThroughputOwner<'_>,
+    owner: ThroughputSettingTarget<'_>,
     billing: TableBillingMode,
     provisioned: Option<ThroughputParams>,
     requested_on_demand: Option<ThroughputParams>,
     requested_warm: Option<ThroughputParams>,
-) -> Result<ThroughputSettings, ApiError> {
-    let mut throughput = ThroughputSettings::default();
+) -> Result<TableOrIndexThroughput, ApiError> {
+    let mut throughput = TableOrIndexThroughput::default();
     match (billing, provisioned) {
         (TableBillingMode::Provisioned, Some(units)) => {
             (throughput.read, throughput.write) = bounds(owner, units)?;
@@ -62,23 +62,23 @@ pub(in crate::api::tables) fn created(
     Ok(throughput)
 }
 
-fn not_provisioned(owner: ThroughputOwner<'_>) -> ApiError {
+fn not_provisioned(owner: ThroughputSettingTarget<'_>) -> ApiError {
     match owner {
-        ThroughputOwner::Table => ApiError::invalid(
+        ThroughputSettingTarget::Table => ApiError::invalid(
             "ReadCapacityUnits and WriteCapacityUnits must both be specified when BillingMode is PROVISIONED",
         ),
-        ThroughputOwner::Index(name) => ApiError::invalid(format_args!(
+        ThroughputSettingTarget::Index(name) => ApiError::invalid(format_args!(
             "ProvisionedThroughput is not specified for index: {name}"
         )),
     }
 }
 
-fn not_on_demand(owner: ThroughputOwner<'_>) -> ApiError {
+fn not_on_demand(owner: ThroughputSettingTarget<'_>) -> ApiError {
     match owner {
-        ThroughputOwner::Table => ApiError::invalid(
+        ThroughputSettingTarget::Table => ApiError::invalid(
             "Neither ReadCapacityUnits nor WriteCapacityUnits can be specified when BillingMode is PAY_PER_REQUEST",
         ),
-        ThroughputOwner::Index(name) => ApiError::invalid(format_args!(
+        ThroughputSettingTarget::Index(name) => ApiError::invalid(format_args!(
             "ProvisionedThroughput should not be specified for index: {name} when BillingMode is PAY_PER_REQUEST"
         )),
     }
@@ -86,7 +86,7 @@ fn not_on_demand(owner: ThroughputOwner<'_>) -> ApiError {
 
 /// Checks provisioned units against their upper limits. Earlier validation has ensured that they are present and positive.
 pub(in crate::api::tables) fn bounds(
-    owner: ThroughputOwner<'_>,
+    owner: ThroughputSettingTarget<'_>,
     units: ThroughputParams,
 ) -> Result<(u64, u64), ApiError> {
     let one = |name: &str, value: Option<i64>| {
@@ -115,10 +115,10 @@ pub(in crate::api::tables) fn bounds(
 
 /// Sets the maximum on-demand throughput; -1 removes a limit.
 pub(in crate::api::tables) fn on_demand(
-    owner: ThroughputOwner<'_>,
+    owner: ThroughputSettingTarget<'_>,
     billing: TableBillingMode,
     units: ThroughputParams,
-    throughput: &mut ThroughputSettings,
+    throughput: &mut TableOrIndexThroughput,
 ) -> Result<(), ApiError> {
     let members = [
         (
@@ -136,8 +136,8 @@ pub(in crate::api::tables) fn on_demand(
         let Some(value) = value else { continue };
         if billing == TableBillingMode::Provisioned {
             let whose = match owner {
-                ThroughputOwner::Table => String::new(),
-                ThroughputOwner::Index(index) => format!(" for index : {index}"),
+                ThroughputSettingTarget::Table => String::new(),
+                ThroughputSettingTarget::Index(index) => format!(" for index : {index}"),
             };
             return Err(ApiError::invalid(format_args!(
                 "{name} for OnDemandThroughput{whose} cannot be specified when the table BillingMode is PROVISIONED"
@@ -159,10 +159,10 @@ fn negative(units: ThroughputParams) -> bool {
         .any(|value| value < 0)
 }
 
-fn out_of_range(owner: ThroughputOwner<'_>, name: &str) -> ApiError {
+fn out_of_range(owner: ThroughputSettingTarget<'_>, name: &str) -> ApiError {
     let whose = match owner {
-        ThroughputOwner::Table => String::from("table"),
-        ThroughputOwner::Index(index) => format!("index : {index}"),
+        ThroughputSettingTarget::Table => String::from("table"),
+        ThroughputSettingTarget::Index(index) => format!("index : {index}"),
     };
     ApiError::invalid(format_args!(
         "Requested {name} for OnDemandThroughput for {whose} is outside of valid range"
@@ -170,10 +170,10 @@ fn out_of_range(owner: ThroughputOwner<'_>, name: &str) -> ApiError {
 }
 
 fn warm_at_creation(
-    owner: ThroughputOwner<'_>,
+    owner: ThroughputSettingTarget<'_>,
     billing: TableBillingMode,
     units: ThroughputParams,
-    throughput: &mut ThroughputSettings,
+    throughput: &mut TableOrIndexThroughput,
 ) -> Result<(), ApiError> {
     let (read, write, why_read, why_write) = match billing {
         TableBillingMode::PayPerRequest => (
@@ -205,10 +205,10 @@ fn warm_at_creation(
 
 /// Sets a table's or GSI's warm throughput to the requested units. Units below the `current` ones are an error.
 pub(in crate::api::tables) fn warm(
-    owner: ThroughputOwner<'_>,
+    owner: ThroughputSettingTarget<'_>,
     units: ThroughputParams,
     current: (u64, u64),
-    throughput: &mut ThroughputSettings,
+    throughput: &mut TableOrIndexThroughput,
 ) -> Result<(), ApiError> {
     let one = |name: &str, value: Option<i64>, current: u64| {
         let Some(value) = value else { return Ok(None) };
@@ -229,7 +229,11 @@ pub(in crate::api::tables) fn warm(
     Ok(())
 }
 
-fn within_quota(owner: ThroughputOwner<'_>, name: &str, value: u64) -> Result<u64, ApiError> {
+fn within_quota(
+    owner: ThroughputSettingTarget<'_>,
+    name: &str,
+    value: u64,
+) -> Result<u64, ApiError> {
     if value > TABLE_UNITS_MAX.unsigned_abs() {
         return Err(ApiError::dynamodb(
             "LimitExceededException",
