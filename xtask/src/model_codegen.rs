@@ -19,7 +19,7 @@ const WIDTH: usize = 120;
 struct ModelCodegenConfig {
     /// The service's API models, as subfolders of botocore's `data` folder.
     models: Vec<String>,
-    members: GeneratedParameterStyle,
+    members: RequestParameterCodegenMode,
     /// Request parameters whose values stay out of audit records, besides those that the model calls sensitive.
     #[serde(default)]
     hidden: Vec<String>,
@@ -36,7 +36,7 @@ struct ModelCodegenConfig {
 /// The code that is generated for request parameters.
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum GeneratedParameterStyle {
+enum RequestParameterCodegenMode {
     Typed,
     Names,
 }
@@ -119,11 +119,11 @@ fn generate(choices: &ModelCodegenConfig, data: &Path) -> Result<String> {
             .with_context(|| format!("no member {name}"))?;
     }
     let members = match choices.members {
-        GeneratedParameterStyle::Names => format!(
+        RequestParameterCodegenMode::Names => format!(
             "quorate_wire::member_names! {{\n{}",
             wrapped(&Vec::from_iter(types.into_keys()).join(" "))
         ),
-        GeneratedParameterStyle::Typed => input(types, &choices.refused)?,
+        RequestParameterCodegenMode::Typed => input(types, &choices.refused)?,
     };
     Ok(format!("{code}}}\n\n{members}}}\n"))
 }

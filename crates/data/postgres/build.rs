@@ -50,7 +50,7 @@ const MODULES: [(&str, &[&str]); 2] = [
         ],
     ),
 ];
-/// The major versions of PostgreSQL for which modules are built. They must match those in `preload_module_build.rs`.
+/// The major versions of PostgreSQL for which modules are built. They must match those in `bundled_preload_libraries.rs`.
 const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
 
 fn main() {

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use quorate_archive::Archive;
-use quorate_control::{Catalog, DiskRollbackDetector, NodeLeaseHandle, PeerExitObserver};
+use quorate_control::{Catalog, DiskRollbackDetector, NodeLeaseHandle, NodeProcessExitCallback};
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_metrics::MetricRecorder;
@@ -20,14 +20,14 @@ use quorate_volume::SegmentHost;
 
 use crate::disk_rollback::needs_stamps;
 use crate::engines::{HostEngineFinder, follow_engines};
-use crate::node_context::NodeContext;
+use crate::node_keys_and_stores::NodeContext;
 use crate::thread_pools::OwnedTokioRuntime;
 
 /// Instances and caches are large, so they are scrubbed less often than a node's own stores: by default every sixth day.
 const SCRUB_PERIODS_OF_ENGINES: u32 = 6;
 
 /// The parts from which the agents of one node are built.
-pub(crate) struct AgentDependencies<'a> {
+pub(crate) struct AgentStartupInputs<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) config: &'a InstallationConfig,
     pub(crate) own: &'a NodeContext,
@@ -54,7 +54,7 @@ impl NodeAgents {
         rds: Arc<quorate_rds_agent::NodeAgentContext>,
         aurora: Arc<quorate_aurora::agent::AuroraAgentContext>,
         caches: Arc<quorate_elasticache::agent::SharedAgentContext>,
-        parts: &AgentDependencies<'_>,
+        parts: &AgentStartupInputs<'_>,
         router: &mut RpcRouter,
     ) -> std::io::Result<NodeAgents> {
         quorate_insights::route_sessions(&rds, router);
@@ -89,7 +89,7 @@ impl NodeAgents {
     }
 
     /// Returns a callback for the exit of another node's process. It alerts this node's agents, and then calls `next`.
-    pub(crate) fn on_end(&self, next: PeerExitObserver) -> PeerExitObserver {
+    pub(crate) fn on_end(&self, next: NodeProcessExitCallback) -> NodeProcessExitCallback {
         let polling = self.rds.lease.polling().clone();
         Arc::new(move |node| {
             polling.alert(node);
@@ -141,7 +141,7 @@ fn enable_limits(folder: &Path) {
 
 /// Builds the RDS agent. The engines that it discovers also serve clusters.
 pub(crate) fn rds_agent(
-    parts: &AgentDependencies<'_>,
+    parts: &AgentStartupInputs<'_>,
 ) -> anyhow::Result<Arc<quorate_rds_agent::NodeAgentContext>> {
     let config = parts.config;
     let own = parts.own;
@@ -209,7 +209,7 @@ pub(crate) fn aurora_agent(
 
 /// Builds the ElastiCache agent. It runs Redis, Valkey and Memcached, and on the first node of a zone also Redis Sentinel.
 pub(crate) fn cache_agent(
-    parts: &AgentDependencies<'_>,
+    parts: &AgentStartupInputs<'_>,
 ) -> anyhow::Result<Arc<quorate_elasticache::agent::SharedAgentContext>> {
     let config = parts.config;
     let own = parts.own;
@@ -240,7 +240,7 @@ pub(crate) fn cache_agent(
 
 /// Verifies IAM login tokens and their keys' permissions, against the node's local catalog view.
 fn login_check(
-    parts: &AgentDependencies<'_>,
+    parts: &AgentStartupInputs<'_>,
 ) -> quorate_wire::sigv4::login_token::LoginTokenChecker {
     let region = parts.own.info.id.zone().region();
     crate::authorization_wiring::gate(vec![(region, parts.catalog.clone())], parts.config)

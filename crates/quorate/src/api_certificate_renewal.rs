@@ -6,13 +6,13 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_control::{api_name, key_of};
 use quorate_gateway::front_door::ListenerTls;
+use quorate_installation::api_tls_settings::CertificateFiles;
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_installation::tls::CertificateFiles;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_network::ApiAddress;
 use quorate_region::api_certificate;
 
-use crate::network::api_address;
+use crate::address_firewall_wiring::api_address;
 
 /// The polling interval for the certificate's files. They are compared by content: renewals replace links, keep times, and write
 /// the two files one after the other.
@@ -50,7 +50,7 @@ pub(crate) fn follow_files(
 /// certificate.
 pub(crate) fn follow_regions(
     config: &InstallationConfig,
-    regions: &[GatewayRegionClients],
+    regions: &[GatewayInternalRpcClients],
     listener: &ListenerTls,
     stop: &CancellationToken,
 ) {
@@ -80,7 +80,7 @@ pub(crate) fn follow_regions(
 
 /// Installs a certificate with these names, and a new one after each period.
 pub(crate) async fn renew(
-    regions: Vec<GatewayRegionClients>,
+    regions: Vec<GatewayInternalRpcClients>,
     names: Vec<String>,
     listener: ListenerTls,
     every: Duration,
@@ -105,7 +105,7 @@ pub(crate) async fn renew(
 }
 
 async fn fetch(
-    regions: &[GatewayRegionClients],
+    regions: &[GatewayInternalRpcClients],
     names: &[String],
     listener: &ListenerTls,
 ) -> anyhow::Result<()> {

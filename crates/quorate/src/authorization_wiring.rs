@@ -6,7 +6,7 @@ use quorate_base::RegionName;
 use quorate_control::Catalog;
 use quorate_iam::{Authorizer, IamService, PolicyEnforcementMode, StsService};
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_wire::service::AwsService;
 
 pub(crate) fn gate(
@@ -14,7 +14,7 @@ pub(crate) fn gate(
     config: &InstallationConfig,
 ) -> Arc<Authorizer> {
     let owners =
-        Arc::new(crate::resource_policy_lookup::AuthorizationResourceLookup::new(&regions));
+        Arc::new(crate::resource_authorization_lookup::AuthorizationResourceLookup::new(&regions));
     Authorizer::start(
         regions,
         config.policies.unwrap_or(PolicyEnforcementMode::Enforce),
@@ -26,7 +26,7 @@ pub(crate) fn gate(
 /// Adds IAM, STS and CloudTrail to a gateway's services, and returns the gate that authorizes every call.
 pub(crate) fn add_services(
     services: &mut Vec<Arc<dyn AwsService>>,
-    regions: &[GatewayRegionClients],
+    regions: &[GatewayInternalRpcClients],
     config: &InstallationConfig,
 ) -> Arc<Authorizer> {
     let is_for_tests = config.is_for_tests;

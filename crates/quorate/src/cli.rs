@@ -6,10 +6,10 @@ mod drill;
 mod endpoint_and_firewall_args;
 mod engine;
 mod keys_and_audit;
-mod link_faults;
 mod prove;
 mod recovery;
 mod region;
+mod region_link_faults;
 mod serve;
 mod top;
 mod utility_command_args;
@@ -22,15 +22,15 @@ use tracing_subscriber::EnvFilter;
 
 use quorate_base::{RegionName, ZoneName};
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 
 use crate::commands;
 
 pub(crate) use connect::ConnectArgs;
 pub(crate) use copies::{CopyRepairArgs, ScrubArgs};
 pub(crate) use drill::{
-    DrillArgs, DrillCommand, DynamoDbDrillArgs, FalseFailoverDrillArgs, GlobalTableDrillArgs,
-    MultiAzDrillArgs, RegionLossDrillArgs,
+    CrossRegionPromotionArgs, DrillArgs, DrillCommand, DynamoDbDrillArgs, FalseFailoverDrillArgs,
+    GlobalTableDrillArgs, MultiAzDrillArgs,
 };
 pub(crate) use endpoint_and_firewall_args::{
     EndpointsCommand, EndpointsMoveArgs, SecurityGroupCommand, SecurityGroupSelector,
@@ -39,15 +39,15 @@ pub(crate) use engine::{
     EngineAddArgs, EngineArgs, EngineCommand, EngineNameAndVersion, HostFolderAndConfigOptions,
 };
 pub(crate) use keys_and_audit::{AuditArgs, CreateKeyArgs};
-pub(crate) use link_faults::{LinkFaultCommand, RegionPairArgs};
 pub(crate) use prove::ProveArgs;
 pub(crate) use recovery::{BackupsArgs, RestoreArgs};
 pub(crate) use region::{
-    RegionAdminOptions, RegionCommand, RegionCommandArgs, TokenRecipientOption,
+    RegionAndFolderOptions, RegionCommand, RegionSubcommandArgs, TokenRecipientOption,
 };
-pub(crate) use serve::{GatewayArgs, HostCommandArgs, NodeArgs, PublishedPortsMode, UpArgs};
+pub(crate) use region_link_faults::{LinkFaultCommand, LinkFaultRegionArgs};
+pub(crate) use serve::{BehindPublishedPorts, GatewayArgs, NodeDaemonArgs, RunHostArgs, UpArgs};
 pub(crate) use top::TopArgs;
-pub(crate) use utility_command_args::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
+pub(crate) use utility_command_args::{ConsoleArgs, DoctorArgs, StartupMessageArgs, WaitArgs};
 
 /// AWS's database services on your own machines, with the replication done for real.
 #[derive(Debug, Parser)]
@@ -142,11 +142,11 @@ enum CliCommand {
     #[command(subcommand)]
     SecurityGroup(SecurityGroupCommand),
     /// Run a node and a gateway, as one host of a region over several hosts
-    Host(HostCommandArgs),
+    Host(RunHostArgs),
     /// Lay out a region over several hosts, and make join tokens
-    Region(RegionCommandArgs),
+    Region(RegionSubcommandArgs),
     /// Run one node of a region on this host
-    Node(NodeArgs),
+    Node(NodeDaemonArgs),
     /// Run a gateway on this host
     Gateway(GatewayArgs),
     /// Print the completion script of a shell
@@ -163,7 +163,7 @@ enum CliCommand {
     },
     /// Print the startup message of the region that runs here
     #[command(hide = true)]
-    Greet(GreetArgs),
+    Greet(StartupMessageArgs),
 }
 
 /// Options of commands that show a region.
@@ -181,7 +181,7 @@ pub(crate) struct RegionOutputArgs {
 
 impl RegionOutputArgs {
     /// Connects to the region that `--region` names, or else to all regions of the data folder.
-    pub(crate) fn follow_regions(&self) -> anyhow::Result<Vec<GatewayRegionClients>> {
+    pub(crate) fn follow_regions(&self) -> anyhow::Result<Vec<GatewayInternalRpcClients>> {
         let layout = self.data.layout()?;
         layout.pick_region(self.region.clone())?;
         let wanted = layout
@@ -189,7 +189,7 @@ impl RegionOutputArgs {
             .into_iter()
             .filter(|r| self.region.as_ref().is_none_or(|w| w == r));
         wanted
-            .map(|r| GatewayRegionClients::follow(&layout, &r))
+            .map(|r| GatewayInternalRpcClients::follow(&layout, &r))
             .collect()
     }
 }

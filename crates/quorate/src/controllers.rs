@@ -14,7 +14,7 @@ use quorate_dynamodb::host::PartitionHost;
 use quorate_elasticache::controller::CacheController;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::network_settings::EXPOSING_SERVICES;
-use quorate_network::NetworkController;
+use quorate_network::FloatingAddressController;
 use quorate_rds::controller::DbInstanceController;
 use quorate_rds::decide::storage::StorageAutoscalingTiming;
 use quorate_rds::events::RegionAccount;
@@ -37,7 +37,7 @@ pub(crate) fn spawn_controllers(
     });
     tasks.spawn(replica.clone().monitor_sessions());
     tasks.spawn(run_controller(replica.clone(), tables));
-    let network = NetworkController::new(EXPOSING_SERVICES);
+    let network = FloatingAddressController::new(EXPOSING_SERVICES);
     tasks.spawn(run_controller(replica.clone(), network));
     let base_every = Duration::from_millis(config.dynamodb_backup_every_ms);
     let site = dynamodb.backup_context(archive.clone(), base_every);

@@ -5,10 +5,10 @@ use quorate_rds::cross_region::CrossRegionHandlerContext;
 use quorate_region::EngineCertificateIssuer;
 use quorate_region::transport::RpcRouter;
 
-use crate::agents::AgentDependencies;
+use crate::agents::AgentStartupInputs;
 
 pub(crate) fn route(
-    parts: &AgentDependencies<'_>,
+    parts: &AgentStartupInputs<'_>,
     issuer: EngineCertificateIssuer,
     router: &mut RpcRouter,
 ) {
@@ -20,5 +20,5 @@ pub(crate) fn route(
     };
     quorate_rds::cross_region::route(&reception, &links, issuer, router);
     quorate_neighbours::offer_objects(&links, router, reception.archive, reception.catalog);
-    crate::resource_policy_lookup::route(parts.catalog.clone(), &links, router);
+    crate::resource_authorization_lookup::route(parts.catalog.clone(), &links, router);
 }

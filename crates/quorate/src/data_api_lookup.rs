@@ -9,8 +9,8 @@ use http::{HeaderMap, HeaderValue};
 use serde_json::{Value, json};
 
 use quorate_data_api::{DataApiError, DataApiLookups, Dialect, WriterConnectionInfo};
-use quorate_gateway::forward::AwsCallForwarder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_gateway::aws_forwarding::AwsCallForwarder;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_rds::clusters::model::Cluster;
 use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission, unavailable};
 use quorate_wire::error::ApiRequestRejection;
@@ -18,7 +18,7 @@ use quorate_wire::service::{AuthenticatedApiCall, AwsService, LocalOrUpstreamHan
 
 #[derive(Clone)]
 pub(crate) struct GatewayDataApiLookup {
-    pub(crate) regions: Vec<GatewayRegionClients>,
+    pub(crate) regions: Vec<GatewayInternalRpcClients>,
     pub(crate) endpoint_address: IpAddr,
     pub(crate) secrets: Arc<dyn AwsService>,
     pub(crate) forwarder: Arc<AwsCallForwarder>,

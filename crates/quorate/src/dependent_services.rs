@@ -10,10 +10,10 @@ use quorate_cloudformation::{CloudFormationRegion, CloudFormationService};
 use quorate_cloudwatch::MetricHistoryClient;
 use quorate_control::{CatalogError, View};
 use quorate_delivery::{DeliveryRegionContext, EventSourceMappingService, KinesisDestination};
-use quorate_gateway::forward::AwsCallForwarder;
+use quorate_gateway::aws_forwarding::AwsCallForwarder;
 use quorate_iam::{AuthenticatedCaller, Authorizer, ResolvedAccessKey};
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_sdk::{ApiTransport, CallRouting, DelegatedIdentity, RegionApiClient};
 use quorate_tagging::TaggingService;
 use quorate_wire::call_permissions::{ServiceRole, unavailable, unreadable};
@@ -176,9 +176,9 @@ fn destinations(view: &View) -> Result<Vec<KinesisDestination>, CatalogError> {
 }
 
 /// Adds stacks, delivery and tagging on top of a gateway's other services, and returns a client for each region.
-pub(crate) fn add_services(
+pub(crate) fn add_dependent_services(
     services: &mut Vec<Arc<dyn AwsService>>,
-    regions: &[(GatewayRegionClients, Arc<MetricHistoryClient>)],
+    regions: &[(GatewayInternalRpcClients, Arc<MetricHistoryClient>)],
     config: &InstallationConfig,
     gate: &Arc<Authorizer>,
     forwarder: &Arc<AwsCallForwarder>,
@@ -189,7 +189,7 @@ pub(crate) fn add_services(
         forwarder: forwarder.clone(),
         is_for_tests: config.is_for_tests,
     });
-    let client = |region: &GatewayRegionClients| RegionApiClient {
+    let client = |region: &GatewayInternalRpcClients| RegionApiClient {
         endpoints: router.clone(),
         region: region.name().clone(),
         account: config.account_id.clone(),

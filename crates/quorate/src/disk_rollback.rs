@@ -5,13 +5,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_base::NodeId;
-use quorate_control::{Catalog, CatalogWorkingCopy, DiskRollbackDetector, NodeLeaseHandle, View};
+use quorate_control::{Catalog, CatalogRewriteDraft, DiskRollbackDetector, NodeLeaseHandle, View};
 use quorate_elasticache::model::Cache;
 use quorate_installation::config::InstallationConfig;
 use quorate_rds::disk_rollback::note_rollback;
 use quorate_rds::model::Instance;
 
-use crate::node_context::NodeContext;
+use crate::node_keys_and_stores::NodeContext;
 
 const RETRY: Duration = Duration::from_millis(200);
 
@@ -25,8 +25,9 @@ pub(crate) async fn check_disk(
 ) -> DiskRollbackDetector {
     let node = &own.info.id;
     let owner = own.owner(config);
-    let mark =
-        |catalog: &mut CatalogWorkingCopy, rollback| note_rollback(catalog, &owner, node, rollback);
+    let mark = |catalog: &mut CatalogRewriteDraft, rollback| {
+        note_rollback(catalog, &owner, node, rollback)
+    };
     loop {
         let checked = DiskRollbackDetector::check(folder, node, catalog, mark).await;
         let warning = checked

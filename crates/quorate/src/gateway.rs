@@ -15,19 +15,19 @@ use quorate_control::{CrossRegionCaller, EndpointAllocator, follow_directory};
 use quorate_data_api::DataApiService;
 use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionStatsCache};
 use quorate_dynamodb::routing::{PartitionClient, RoutingTable};
-use quorate_dynamodb::throttle::GatewayCapacityCache;
+use quorate_dynamodb::throttle::GatewayPrefetchedCapacity;
 use quorate_elasticache::api::{ElastiCacheApiDependencies, elasticache_service};
+use quorate_gateway::aws_forwarding::AwsCallForwarder;
 use quorate_gateway::dns::{self, DnsConfig};
-use quorate_gateway::forward::AwsCallForwarder;
 use quorate_gateway::front_door::{
     ApiBackendSwitch, ApiBackends, FrontDoor, FrontDoorConfig, ListenerTls,
 };
-use quorate_gateway::relay::{PostgresCancelHandler, Relay, RelayConfig};
+use quorate_gateway::relay::{PostgresCancelRouter, Relay, RelayConfig};
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::delivery_targets::ConfiguredReceivers;
+use quorate_installation::delivery_targets::DeliveryTargetNames;
 use quorate_installation::layout::{DataFolder, RunningProcessRecord};
 use quorate_installation::network_settings::EXPOSING_SERVICES;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_kms::KmsService;
 use quorate_rds::master_secret_owners::MasterSecretOwners;
 use quorate_rds_api::{RdsRegion, rds_service};
@@ -36,14 +36,16 @@ use quorate_views::metrics::PrometheusExporter;
 use quorate_wire::service::AwsService;
 use quorate_wire::subnet_group_layout::SubnetSource;
 
+use crate::address_firewall_wiring::{RegionEndpointAllocator, listen_at_api_address};
 use crate::console::GatewayConsoleBackend;
 use crate::data_api_lookup::GatewayDataApiLookup;
+use crate::dependent_services::add_dependent_services;
 use crate::descriptor_limits::ConnectionLimits;
-use crate::engine_logs::EngineLogFetcher;
-use crate::network::{RegionEndpointAllocator, listen_at_api_address};
+use crate::engine_log_fetcher::EngineLogFetcher;
 use crate::query_cancels::QueryCancelForwarder;
 use crate::{
-    api_certificate_renewal, aurora_resume, failure_logging, gateway_registry, monitoring_wiring,
+    api_certificate_renewal, aurora_resume, failover_event_logging, gateway_registry,
+    monitoring_wiring,
 };
 
 /// `CACertificateIdentifier` of every instance: the region's own authority.
@@ -55,13 +57,13 @@ struct RegionServiceStates {
     rds: Vec<RdsRegion>,
     caches: Vec<ElastiCacheApiDependencies>,
     dynamodb: Vec<DynamoDbRegion>,
-    histories: Vec<(GatewayRegionClients, Arc<MetricHistoryClient>)>,
+    histories: Vec<(GatewayInternalRpcClients, Arc<MetricHistoryClient>)>,
 }
 
 impl RegionServiceStates {
     fn add(
         &mut self,
-        region: &GatewayRegionClients,
+        region: &GatewayInternalRpcClients,
         config: &InstallationConfig,
         relay: &Relay,
         forwarder: &Arc<AwsCallForwarder>,
@@ -93,7 +95,7 @@ impl RegionServiceStates {
             name: name.clone(),
             catalog: catalog.clone(),
             figures: Arc::new(PartitionStatsCache::new(calls.clone())),
-            limits: GatewayCapacityCache::default(),
+            limits: GatewayPrefetchedCapacity::default(),
             is_for_tests: config.is_for_tests,
             links: CrossRegionCaller::new(catalog.view().clone()),
             calls,
@@ -129,7 +131,7 @@ impl RegionServiceStates {
 
 fn start_relay(
     config: &InstallationConfig,
-    regions: &[GatewayRegionClients],
+    regions: &[GatewayInternalRpcClients],
     files_max: usize,
     stop: &CancellationToken,
 ) -> anyhow::Result<Relay> {
@@ -153,7 +155,7 @@ fn start_relay(
         files_max,
         ..RelayConfig::default()
     };
-    let cancels: Arc<dyn PostgresCancelHandler> = Arc::new(cancels);
+    let cancels: Arc<dyn PostgresCancelRouter> = Arc::new(cancels);
     Relay::start(relay_config, Some(cancels), stop.clone()).context("the relays cannot be started")
 }
 
@@ -244,7 +246,7 @@ impl BoundApiPort {
 /// Starts a gateway's background tasks for one region: they follow its nodes and endpoints, and register the gateway in its
 /// catalog.
 fn follow(
-    region: &GatewayRegionClients,
+    region: &GatewayInternalRpcClients,
     relay: &Relay,
     listener: &BoundApiPort,
     config: &InstallationConfig,
@@ -279,13 +281,13 @@ fn follow(
     ));
     tokio::spawn(
         stop.clone()
-            .run_until_cancelled_owned(failure_logging::follow(region.clone())),
+            .run_until_cancelled_owned(failover_event_logging::follow(region.clone())),
     );
 }
 
 fn follow_metrics(
     metrics: &Arc<PrometheusExporter>,
-    histories: &[(GatewayRegionClients, Arc<MetricHistoryClient>)],
+    histories: &[(GatewayInternalRpcClients, Arc<MetricHistoryClient>)],
 ) {
     for (region, history) in histories {
         let name = region.name().clone();
@@ -310,7 +312,7 @@ impl Gateway {
         layout: &DataFolder,
         config: &InstallationConfig,
         listener: &BoundApiPort,
-        regions: &[GatewayRegionClients],
+        regions: &[GatewayInternalRpcClients],
         stop: &CancellationToken,
     ) -> anyhow::Result<Gateway> {
         let forwarder = Arc::new(config.forwarder()?);
@@ -324,7 +326,7 @@ impl Gateway {
             endpoint_address: Some(config.endpoint_address),
             is_starting: false,
             tls: config.tls_offer(),
-            receivers: ConfiguredReceivers::of(config),
+            receivers: DeliveryTargetNames::of(config),
         };
         api_certificate_renewal::follow_regions(config, regions, &listener.tls, stop);
         let mut services = RegionServiceStates::default();
@@ -364,25 +366,15 @@ impl Gateway {
         services.push(crate::fis::fis_service(regions, &services));
         monitoring_wiring::add_services(&mut services, &histories, config, &forwarder)?;
         let gate = crate::authorization_wiring::add_services(&mut services, regions, config);
-        let clients = crate::dependent_services::add_services(
-            &mut services,
-            &histories,
-            config,
-            &gate,
-            &forwarder,
-        );
+        let clients = add_dependent_services(&mut services, &histories, config, &gate, &forwarder);
         crate::log_export_wiring::start(&histories, &clients);
         crate::proxy_wiring::start(&histories, &clients, config, &gate, &relay, stop)?;
         regions
             .iter()
             .for_each(|region| follow(region, &relay, listener, config, stop));
+        let site = GatewayConsoleBackend::new(layout, config, regions, metrics.clone());
         let console = ConsoleConfig {
-            site: Arc::new(GatewayConsoleBackend::new(
-                layout,
-                config,
-                regions,
-                metrics.clone(),
-            )),
+            site: Arc::new(site),
             services: crate::console::with_query_service(&services, directory),
             gate: gate.clone(),
             networks: config.console_networks(),
@@ -392,7 +384,7 @@ impl Gateway {
         let mut backends = ApiBackends::new(services, gate, forwarder);
         backends.metrics = Some(metrics);
         backends.browser = Some(console);
-        backends.test_mode = crate::test_mode::test_mode(config, clients);
+        backends.test_mode = crate::test_mode_wiring::test_mode(config, clients);
         Ok(Gateway {
             backends,
             running,

@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Catalog, Record, Txn};
+use quorate_installation::api_tls_settings::ApiTlsSettings;
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_installation::tls::ApiTlsSettings;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_network::PublishedNetworkSettings;
 use quorate_region::ProcessRole;
 
-use crate::network::keep_registered;
+use crate::address_firewall_wiring::keep_registered;
 
 /// The delay before retrying the registration.
 const RETRY: Duration = Duration::from_secs(1);
@@ -57,7 +57,10 @@ pub(crate) async fn register(
 }
 
 /// Keeps this gateway's network settings in the catalog, until the future is dropped.
-pub(crate) async fn register_settings(region: GatewayRegionClients, config: InstallationConfig) {
+pub(crate) async fn register_settings(
+    region: GatewayInternalRpcClients,
+    config: InstallationConfig,
+) {
     let ProcessRole::Gateway(name) = &region.identity.role else {
         return;
     };

@@ -12,8 +12,8 @@ use quorate_delivery::{
 use quorate_elasticache::agent::{CacheLogReader, MemberLogSource};
 use quorate_elasticache::model::LogDestination;
 use quorate_engines::logs::{EngineLogKind, LogExportChunk, LogFolder};
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_rds::monitored_instances::InstanceMonitoringTarget;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
+use quorate_rds::monitored_instances::InsightsOrLogExportInstance;
 use quorate_rds_agent::NodeAgentContext;
 use quorate_region::transport::RpcRouter;
 use quorate_sdk::{RegionApiClient, run_jobs};
@@ -23,7 +23,7 @@ const METHOD: &str = "logs.export";
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum ExportedLog {
+enum ExportableLogSource {
     Database {
         server: String,
         is_aurora: bool,
@@ -43,8 +43,8 @@ pub(crate) fn route(
         let caches = caches.clone();
         async move {
             match log {
-                ExportedLog::Cache(log) => caches.read(log, after).await,
-                ExportedLog::Database {
+                ExportableLogSource::Cache(log) => caches.read(log, after).await,
+                ExportableLogSource::Database {
                     server,
                     is_aurora,
                     kind,
@@ -66,7 +66,7 @@ pub(crate) fn route(
 }
 
 pub(crate) fn start(
-    regions: &[(GatewayRegionClients, Arc<MetricHistoryClient>)],
+    regions: &[(GatewayInternalRpcClients, Arc<MetricHistoryClient>)],
     clients: &[RegionApiClient],
 ) {
     for ((region, history), client) in regions.iter().zip(clients) {
@@ -80,14 +80,14 @@ pub(crate) fn start(
     }
 }
 
-struct RemoteEngineLogSource(GatewayRegionClients);
+struct RemoteEngineLogSource(GatewayInternalRpcClients);
 
 impl ExportedLogReader for RemoteEngineLogSource {
-    type Log = (NodeId, ExportedLog);
+    type Log = (NodeId, ExportableLogSource);
 
     fn exports(&self, view: &View) -> Result<Vec<LogExport<Self::Log>>, CatalogError> {
         let mut all = Vec::new();
-        for instance in InstanceMonitoringTarget::all(view)? {
+        for instance in InsightsOrLogExportInstance::all(view)? {
             for &(name, kind) in &instance.logs {
                 // Export the standbys' logs too: a former primary's last lines tell why it failed.
                 let nodes = instance
@@ -99,7 +99,7 @@ impl ExportedLogReader for RemoteEngineLogSource {
                     id: format!("{node}/{}/{name}", instance.server),
                     log: (
                         node.clone(),
-                        ExportedLog::Database {
+                        ExportableLogSource::Database {
                             server: instance.server.clone(),
                             is_aurora: instance.is_aurora,
                             kind,
@@ -121,7 +121,7 @@ impl ExportedLogReader for RemoteEngineLogSource {
             };
             all.push(LogExport {
                 id: format!("{node}/{}", log.id()),
-                log: (node, ExportedLog::Cache(log)),
+                log: (node, ExportableLogSource::Cache(log)),
                 target,
             });
         }
@@ -148,8 +148,8 @@ impl ExportedLogReader for RemoteEngineLogSource {
             .await
             .map_err(|error| error.to_string())?;
         let kind = match log {
-            ExportedLog::Database { kind, .. } => *kind,
-            ExportedLog::Cache(_) => EngineLogKind::Cache,
+            ExportableLogSource::Database { kind, .. } => *kind,
+            ExportableLogSource::Cache(_) => EngineLogKind::Cache,
         };
         Ok(LogEntryBatch {
             entries: kind.entries(&text),

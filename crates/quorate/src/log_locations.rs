@@ -12,7 +12,7 @@ use quorate_elasticache::agent::member_folder;
 use quorate_elasticache::model::Cache;
 use quorate_engines::logs::EngineLogKind;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, reported_name};
 
@@ -23,7 +23,7 @@ const TAIL_BYTES_MAX: u64 = 4 << 20;
 /// nodes.
 pub(crate) async fn find(
     layout: &DataFolder,
-    regions: &[GatewayRegionClients],
+    regions: &[GatewayInternalRpcClients],
     of: Option<&str>,
 ) -> anyhow::Result<Vec<(String, PathBuf)>> {
     let nodes: Vec<NodeId> = layout

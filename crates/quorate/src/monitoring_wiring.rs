@@ -15,22 +15,22 @@ use quorate_autoscaling::{
 use quorate_cloudwatch::{
     CloudWatchRegion, CloudWatchService, MetricHistoryClient, MetricHistoryReplica,
 };
-use quorate_gateway::forward::AwsCallForwarder;
+use quorate_gateway::aws_forwarding::AwsCallForwarder;
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_metrics::MetricRecorder;
 use quorate_region::transport::RpcRouter;
 use quorate_views::metrics::record_status;
 use quorate_wire::service::AwsService;
 
-use crate::agents::AgentDependencies;
+use crate::agents::AgentStartupInputs;
 use crate::notification_wiring::SnsEventPublisher;
 use crate::sns_topics::SnsTopicReceivers;
 
 /// Starts sending a node's metric samples. A catalog voter also stores a copy of the metric history. That store's maintenance task
 /// is returned instead of started, because it depends on the wall clock.
 pub(crate) fn of_node(
-    parts: &AgentDependencies<'_>,
+    parts: &AgentStartupInputs<'_>,
     router: &mut RpcRouter,
     tasks: &mut JoinSet<()>,
 ) -> Option<impl Future<Output = ()> + use<>> {
@@ -56,7 +56,7 @@ pub(crate) fn of_node(
 
 /// A gateway's client for a region's metric history, with the tasks that feed it.
 pub(crate) fn history_of(
-    region: &GatewayRegionClients,
+    region: &GatewayInternalRpcClients,
     config: &InstallationConfig,
 ) -> Arc<MetricHistoryClient> {
     let recorder = MetricRecorder::new(config.scaling_minute_s);
@@ -81,7 +81,7 @@ pub(crate) fn history_of(
 /// Adds CloudWatch and auto scaling above a gateway's other services.
 pub(crate) fn add_services(
     services: &mut Vec<Arc<dyn AwsService>>,
-    regions: &[(GatewayRegionClients, Arc<MetricHistoryClient>)],
+    regions: &[(GatewayInternalRpcClients, Arc<MetricHistoryClient>)],
     config: &InstallationConfig,
     forwarder: &Arc<AwsCallForwarder>,
 ) -> anyhow::Result<()> {
@@ -131,7 +131,7 @@ pub(crate) fn add_services(
     Ok(())
 }
 
-pub(crate) fn insights_of(region: &GatewayRegionClients) -> InsightsRegionDependencies {
+pub(crate) fn insights_of(region: &GatewayInternalRpcClients) -> InsightsRegionDependencies {
     InsightsRegionDependencies {
         name: region.name().clone(),
         catalog: region.remote.catalog(),
@@ -140,7 +140,7 @@ pub(crate) fn insights_of(region: &GatewayRegionClients) -> InsightsRegionDepend
     }
 }
 
-pub(crate) fn insights_on_node(parts: &AgentDependencies<'_>) -> InsightsRegionDependencies {
+pub(crate) fn insights_on_node(parts: &AgentStartupInputs<'_>) -> InsightsRegionDependencies {
     let own = parts.own;
     InsightsRegionDependencies {
         name: own.info.id.zone().region(),
@@ -153,7 +153,7 @@ pub(crate) fn insights_on_node(parts: &AgentDependencies<'_>) -> InsightsRegionD
 /// Creates a gateway's counters of DynamoDB requests, and spawns the tasks that store them as metrics and Contributor Insights
 /// data.
 pub(crate) fn table_usage(
-    region: &GatewayRegionClients,
+    region: &GatewayInternalRpcClients,
     history: &MetricHistoryClient,
 ) -> Arc<UsageMetrics> {
     let usage = Arc::new(UsageMetrics::default());

@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_base::UnixMillis;
 use quorate_control::{
-    Catalog, CatalogReplica, CrossRegionCaller, NodeLeaseHandle, NodeRecord, NodeSelfCheck, Txn,
-    follow_directory, has_duplicate, keep_time, serve_clocks, watch_exits,
+    Catalog, CatalogReplica, CrossRegionCaller, NodeHealthChecker, NodeLeaseHandle, NodeRecord,
+    Txn, follow_directory, has_duplicate, keep_time, serve_clocks, watch_exits,
 };
 use quorate_dynamodb::host::PartitionHost;
 use quorate_installation::config::InstallationConfig;
@@ -25,15 +25,15 @@ use quorate_views::doctor::serve_time;
 use quorate_views::metrics::report_disk;
 use quorate_volume::SegmentHost;
 
-use crate::agents::{AgentDependencies, NodeAgents, aurora_agent, cache_agent, rds_agent};
-use crate::archive_check::{open_archive, report_archive};
+use crate::address_firewall_wiring::{source_addresses, spawn_network};
+use crate::agents::{AgentStartupInputs, NodeAgents, aurora_agent, cache_agent, rds_agent};
+use crate::archive_startup_check::{open_archive, report_archive};
 use crate::controllers::spawn_controllers;
 use crate::disk_rollback::check_disk;
 use crate::engines::HostEngineFinder;
-use crate::network::{source_addresses, spawn_network};
-use crate::node_context::NodeContext;
+use crate::node_keys_and_stores::NodeContext;
 use crate::plaintext_migration::encrypt_old_data;
-use crate::retired_copies::RetiredCopyCleaner;
+use crate::retired_copy_cleaner::RetiredCopyCleaner;
 use crate::shutdown::NodeShutdownTokens;
 use crate::store_quarantine::NodeStoreKind;
 use crate::store_scrub::StoreScrubber;
@@ -68,7 +68,7 @@ pub(crate) async fn run(
     let archive = opened.as_ref().ok().cloned();
     let refuses = crate::confinement::refuses_encrypted(&folder, &config);
     let engines = HostEngineFinder::of_node(&folder, &config, added)?;
-    let parts = AgentDependencies {
+    let parts = AgentStartupInputs {
         folder: &folder,
         config: &config,
         own: &own,
@@ -165,12 +165,12 @@ async fn work_until_damage(
 
 /// Spawns the node's maintenance tasks: clock checks, reports, and the catalog's backup.
 fn spawn_upkeep(
-    parts: &AgentDependencies<'_>,
+    parts: &AgentStartupInputs<'_>,
     replica: Option<&Arc<CatalogReplica>>,
     has_time: &CancellationToken,
     router: &mut RpcRouter,
 ) -> JoinSet<()> {
-    let AgentDependencies {
+    let AgentStartupInputs {
         folder,
         own,
         catalog,
@@ -195,7 +195,7 @@ fn spawn_upkeep(
         .filter(|voter| voter.node != id)
         .cloned()
         .collect();
-    let health = NodeSelfCheck::new(folder, own.info.address, parts.config.lease(), router);
+    let health = NodeHealthChecker::new(folder, own.info.address, parts.config.lease(), router);
     tasks.spawn(health.run(peers, caller.clone(), lease.clone(), replica.cloned()));
     tasks.spawn(keep_time(
         id,
@@ -259,7 +259,7 @@ fn after<F: Future<Output = ()>>(
 
 /// Runs the controllers until the region stops. Engines then stop on all nodes, which must not trigger failovers.
 fn decide(
-    parts: &AgentDependencies<'_>,
+    parts: &AgentStartupInputs<'_>,
     replica: &Arc<CatalogReplica>,
     tables: &Arc<PartitionHost>,
     stop: &NodeShutdownTokens,
@@ -289,7 +289,7 @@ fn decide(
 
 /// Renews the node's session for as long as it is polled, once no other process is found to do so.
 fn keep_session(
-    parts: &AgentDependencies<'_>,
+    parts: &AgentStartupInputs<'_>,
     is_alone: &CancellationToken,
 ) -> impl Future<Output = ()> + use<> {
     let (own, lease, view) = (parts.own, parts.lease.clone(), parts.catalog.view().clone());

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use quorate_base::{Revision, UnixMillis};
-use quorate_control::{CatalogError, StoredRecord, TimestampedEvent, View, key_of};
+use quorate_control::{CatalogError, ExpiringEventRecord, StoredRecord, View, key_of};
 use quorate_delivery::{
-    EventNotificationBackend, RevisionSnsMessages, SnsEventSubscription, SnsMessage,
+    EventSourceAndPublisher, RevisionSnsMessages, SnsEventSubscription, SnsMessage,
 };
 use quorate_elasticache::model::{Cache, CacheEventSourceType, Event as CacheEvent};
 use quorate_rds::model::{Event, EventSubscription};
@@ -19,7 +19,7 @@ const OF_CACHE: &str = "cache:";
 pub(crate) struct SnsEventPublisher(pub(crate) Arc<SnsTopicReceivers>);
 
 /// The SNS messages of the earliest catalog transaction that wrote events matching `is_wanted`.
-fn first<E: TimestampedEvent>(
+fn first<E: ExpiringEventRecord>(
     view: &View,
     is_wanted: impl Fn(&StoredRecord<E>) -> bool,
     message: impl Fn(&E) -> Result<SnsMessage, CatalogError>,
@@ -38,7 +38,7 @@ fn first<E: TimestampedEvent>(
     )))
 }
 
-impl EventNotificationBackend for SnsEventPublisher {
+impl EventSourceAndPublisher for SnsEventPublisher {
     fn inputs(&self) -> Vec<String> {
         vec![
             key_of::<Event>(""),

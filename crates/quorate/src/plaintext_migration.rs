@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_control::NodeLeaseHandle;
-use quorate_journal::encrypted::PartlyEncryptedDatabase;
+use quorate_journal::encrypted::DatabaseAwaitingEncryption;
 use quorate_volume::SegmentHost;
 
 const SUBJECT: &str = "unsealed data";
@@ -19,7 +19,7 @@ pub(crate) async fn encrypt_old_data(
     lease: NodeLeaseHandle,
 ) {
     loop {
-        let databases = PartlyEncryptedDatabase::below(&node);
+        let databases = DatabaseAwaitingEncryption::below(&node);
         let store = segments.store_with_old_data();
         if databases.is_empty() && store.is_none() {
             return lease.warn(SUBJECT, None);
@@ -33,7 +33,7 @@ pub(crate) async fn encrypt_old_data(
         let work = move || {
             databases
                 .iter()
-                .try_for_each(PartlyEncryptedDatabase::encrypt)?;
+                .try_for_each(DatabaseAwaitingEncryption::encrypt)?;
             anyhow::Ok(store.map_or(Ok(()), |store| store.encrypt_old_data())?)
         };
         // Use a detached thread, so that the node's shutdown does not wait for it.

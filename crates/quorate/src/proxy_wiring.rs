@@ -11,11 +11,11 @@ use quorate_base::{BoxedFuture, RegionName};
 use quorate_cloudwatch::MetricHistoryClient;
 use quorate_control::{gateway_names, key_of};
 use quorate_gateway::front_door::ListenerTls;
-use quorate_gateway::relay::{LocalEndpointServer, Relay};
+use quorate_gateway::relay::{InGatewayEndpointHandler, Relay};
 use quorate_iam::Authorizer;
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_proxies::{GatewayEndpointHooks, ProxyDependencies, RunningRegionProxies};
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
+use quorate_proxies::{GatewayServicesForProxies, ProxyDependencies, RunningRegionProxies};
 use quorate_rds::proxies::{Proxy, is_proxy_endpoint};
 use quorate_region::ProcessRole;
 use quorate_region::api_certificate::is_signable;
@@ -30,7 +30,7 @@ const NAMES_MAX: usize = 256;
 
 struct ProxiesByRegion(BTreeMap<RegionName, Arc<RunningRegionProxies>>);
 
-impl LocalEndpointServer for ProxiesByRegion {
+impl InGatewayEndpointHandler for ProxiesByRegion {
     fn serves(&self, endpoint_id: &str) -> bool {
         is_proxy_endpoint(endpoint_id)
     }
@@ -51,7 +51,7 @@ impl LocalEndpointServer for ProxiesByRegion {
 
 #[derive(Clone)]
 struct ProxyGatewayDependencies {
-    region: GatewayRegionClients,
+    region: GatewayInternalRpcClients,
     config: InstallationConfig,
     relay: Relay,
     tls: ListenerTls,
@@ -103,7 +103,7 @@ impl ProxyGatewayDependencies {
 }
 
 #[async_trait]
-impl GatewayEndpointHooks for ProxyGatewayDependencies {
+impl GatewayServicesForProxies for ProxyGatewayDependencies {
     async fn acceptor(&self) -> TlsAcceptor {
         let mut config = rustls::ServerConfig::clone(self.tls.acceptor().await.config());
         config.alpn_protocols = vec![b"postgresql".to_vec()];
@@ -149,7 +149,7 @@ fn connector(root_pem: &str) -> anyhow::Result<TlsConnector> {
 
 /// Runs the proxies of these regions behind the relay's listeners.
 pub(crate) fn start(
-    regions: &[(GatewayRegionClients, Arc<MetricHistoryClient>)],
+    regions: &[(GatewayInternalRpcClients, Arc<MetricHistoryClient>)],
     clients: &[RegionApiClient],
     config: &InstallationConfig,
     gate: &Arc<Authorizer>,

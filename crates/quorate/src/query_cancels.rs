@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 
 use quorate_base::RegionName;
 use quorate_control::{BoxedFuture, Catalog, NodeRecord};
-use quorate_gateway::relay::PostgresCancelHandler;
+use quorate_gateway::relay::PostgresCancelRouter;
 use quorate_rds::clusters::multi_az_endpoints::primary_behind;
 use quorate_rds_agent::{CANCEL_METHOD, CancelQueryRequest};
 use quorate_region::transport::RpcClient;
@@ -74,7 +74,7 @@ async fn pass_on(target: SocketAddr, packet: &[u8]) -> anyhow::Result<()> {
     Ok(())
 }
 
-impl PostgresCancelHandler for QueryCancelForwarder {
+impl PostgresCancelRouter for QueryCancelForwarder {
     fn deliver<'a>(
         &'a self,
         endpoint_id: &'a str,

@@ -8,14 +8,14 @@ use quorate_control::{Catalog, StoredRecord};
 use quorate_dynamodb::model::{
     BackupState, FailedRestore, NewTableDataSource, TableBackupKind, TableBackupRecord, TableRecord,
 };
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_rds::clusters::backup_roles as cluster_backup;
 use quorate_rds::clusters::model::{Cluster, ClusterContinuousBackup, ClusterSnapshot};
 use quorate_rds::decide::backup::{automated_of, restorable_to};
 use quorate_rds::model::{Instance, InstanceContinuousBackup, Snapshot, reported_name};
 
 #[derive(Serialize)]
-pub(crate) struct BackupStatusRow {
+pub(crate) struct RestorabilityStatusRow {
     region: RegionName,
     pub(crate) id: String,
     pub(crate) engine: String,
@@ -33,14 +33,14 @@ pub(crate) struct BackupStatusRow {
     pub(crate) failure: Option<String>,
 }
 
-impl BackupStatusRow {
+impl RestorabilityStatusRow {
     fn new(
         region: &RegionName,
         id: String,
         engine: String,
         stretches: &[RestorableRange],
-    ) -> BackupStatusRow {
-        BackupStatusRow {
+    ) -> RestorabilityStatusRow {
+        RestorabilityStatusRow {
             region: region.clone(),
             id,
             engine,
@@ -58,10 +58,13 @@ impl BackupStatusRow {
 }
 
 /// Lists DynamoDB's continuous backups, and those of its on-demand backups and restores that are failing.
-async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec<BackupStatusRow>> {
-    let row = |id, failure| BackupStatusRow {
+async fn of_tables(
+    region: &RegionName,
+    catalog: &Catalog,
+) -> anyhow::Result<Vec<RestorabilityStatusRow>> {
+    let row = |id, failure| RestorabilityStatusRow {
         failure,
-        ..BackupStatusRow::new(region, id, String::from("dynamodb"), &[])
+        ..RestorabilityStatusRow::new(region, id, String::from("dynamodb"), &[])
     };
     let mut rows = Vec::new();
     for StoredRecord { record, .. } in catalog.list::<TableBackupRecord>().await? {
@@ -69,7 +72,7 @@ async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec
             && matches!(record.kind, TableBackupKind::Continuous(_));
         let (earliest, latest) = goes_on.then(|| record.window(UnixMillis::now())).unzip();
         if goes_on || record.trouble.is_some() {
-            rows.push(BackupStatusRow {
+            rows.push(RestorabilityStatusRow {
                 earliest,
                 latest,
                 stretches: Vec::from_iter(earliest.zip(latest)),
@@ -95,7 +98,9 @@ async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec
 }
 
 /// The automated backups of instances, clusters and tables.
-pub(crate) async fn rows(region: &GatewayRegionClients) -> anyhow::Result<Vec<BackupStatusRow>> {
+pub(crate) async fn rows(
+    region: &GatewayInternalRpcClients,
+) -> anyhow::Result<Vec<RestorabilityStatusRow>> {
     let now = UnixMillis::now();
     let mut rows = Vec::new();
     let catalog = region.remote.catalog();
@@ -108,11 +113,11 @@ pub(crate) async fn rows(region: &GatewayRegionClients) -> anyhow::Result<Vec<Ba
         let own = automated_of(&snapshots, &record.resource_id);
         let days = record.settings.backup_retention_days;
         let stretches = restorable_to(&log, &own, days, now);
-        rows.push(BackupStatusRow {
+        rows.push(RestorabilityStatusRow {
             proved_at: log.proved.map(|proved| proved.at),
             proved_in_ms: log.proved.map(|proved| proved.took_ms),
             failure: log.trial.and_then(|trial| trial.failure),
-            ..BackupStatusRow::new(
+            ..RestorabilityStatusRow::new(
                 region.name(),
                 reported_name(&id).to_owned(),
                 record.settings.engine,
@@ -128,11 +133,11 @@ pub(crate) async fn rows(region: &GatewayRegionClients) -> anyhow::Result<Vec<Ba
         let log = log.map(|log| log.record);
         let stretches = cluster_backup::restorable_to(&record, log.as_ref(), &snapshots, now);
         let trials = log.map(|log| log.trials).unwrap_or_default();
-        rows.push(BackupStatusRow {
+        rows.push(RestorabilityStatusRow {
             proved_at: trials.passed.map(|passed| passed.at),
             proved_in_ms: trials.passed.map(|passed| passed.took_ms),
             failure: trials.failure,
-            ..BackupStatusRow::new(region.name(), id, record.settings.engine, &stretches)
+            ..RestorabilityStatusRow::new(region.name(), id, record.settings.engine, &stretches)
         });
     }
     rows.extend(of_tables(region.name(), &catalog).await?);

@@ -9,15 +9,15 @@ use http::{HeaderMap, HeaderValue, Method};
 use quorate_base::{Arn, BoxedFuture};
 use quorate_cloudwatch::AlarmNotifier;
 use quorate_delivery::SnsMessage;
-use quorate_gateway::forward::{AwsCallForwarder, DEFAULT, Webhook};
+use quorate_gateway::aws_forwarding::{AwsCallForwarder, DEFAULT, Webhook};
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::delivery_targets::{ConfiguredReceivers, EventOrLogDestination};
+use quorate_installation::delivery_targets::{AwsDeliveryDestination, DeliveryTargetNames};
 use quorate_wire::service::AuthenticatedApiCall;
 
 pub(crate) struct SnsTopicReceivers {
     webhooks: BTreeMap<String, Webhook>,
     forwarder: Arc<AwsCallForwarder>,
-    receivers: ConfiguredReceivers,
+    receivers: DeliveryTargetNames,
 }
 
 fn parse(topic: &str) -> Option<Arn> {
@@ -61,7 +61,7 @@ impl SnsTopicReceivers {
         Ok(SnsTopicReceivers {
             webhooks,
             forwarder,
-            receivers: ConfiguredReceivers::of(config),
+            receivers: DeliveryTargetNames::of(config),
         })
     }
 
@@ -73,7 +73,7 @@ impl SnsTopicReceivers {
 
     pub(crate) fn reaches(&self, topic: &str) -> bool {
         self.receivers
-            .reach(&EventOrLogDestination::Topic(topic.to_owned()))
+            .reach(&AwsDeliveryDestination::Topic(topic.to_owned()))
     }
 
     pub(crate) async fn publish(&self, topic: &str, message: &SnsMessage) -> Result<(), String> {

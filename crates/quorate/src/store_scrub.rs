@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{NodeLeaseHandle, RemoteCatalog};
 use quorate_disposal::{RetiredCopy, RetiredCopyStore};
-use quorate_dynamodb::status_report::TableStatusCollector;
+use quorate_dynamodb::operator_table_status::TableStatusCollector;
 use quorate_installation::config::InstallationConfig;
 use quorate_journal::note_damage;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
@@ -22,7 +22,7 @@ use quorate_views::status::region_status;
 use quorate_volume::SegmentHost;
 use quorate_volume::protocol::VolumeId;
 
-use crate::node_context::NodeContext;
+use crate::node_keys_and_stores::NodeContext;
 use crate::store_quarantine::NodeStoreKind;
 
 /// The RPC method. It takes a [`StoreMaintenanceRequest`], and returns [`NodeStoreReport`].

@@ -25,7 +25,7 @@ const IMPLEMENTATIONS: [&str; 4] = [
 const CHOOSERS: [&str; 8] = [
     "crates/edge/views/src/doctor/engines.rs",
     "crates/quorate/src/engines.rs",
-    "crates/services/aurora/src/agent/engine/server.rs",
+    "crates/services/aurora/src/agent/engine/engine_traits.rs",
     "crates/services/rds-agent/src/engine_traits.rs",
     "crates/services/rds-agent/src/installed_engines.rs",
     "crates/services/rds/src/offerings/engine.rs",
@@ -66,7 +66,7 @@ const ADAPTERS: &[&str] = &[
     "quorate/src/console/sql.rs",
     "quorate/src/data_api_lookup.rs",
     "services/proxies/src/running_proxy.rs",
-    "services/rds/src/clusters/record_changes/endpoints.rs",
+    "services/rds/src/clusters/record_changes/derived_endpoints.rs",
     "services/rds/src/proxies/proxy.rs",
     // These paths name the engines' log files.
     "data/engines/",

@@ -28,12 +28,12 @@ use tokio::sync::watch;
 use crate::credentials::sign_with;
 use crate::error::{is_device_failure, is_not_found};
 use crate::folder_durability::ArchiveFolder;
-use crate::identity_check::ExpectedFolderNameFn;
-use crate::limits::{
+use crate::missing_archive_check::ArchiveIdentityFolderFn;
+use crate::object_metadata::{ObjectDataFileName, ObjectSidecarRecord};
+use crate::size_retry_limits::{
     CLAIMS_MAX, CONNECT_TIMEOUT, DESCRIPTION_BYTES_MAX, REQUEST_TIMEOUT, RETRIES_MAX, RETRY_FOR,
     RETRY_PAUSE, RETRY_PAUSE_MAX,
 };
-use crate::object_metadata::{DataFileId, ObjectSidecarRecord};
 use crate::{
     ArchiveBucketConfig, ArchiveConfig, ArchiveError, ArchiveKeyProvider, ArchiveObjectOwnership,
     ObjectFingerprint, ObjectName, UserBucketServer,
@@ -50,7 +50,7 @@ pub struct Archive {
     config: Arc<ArchiveConfig>,
     pub(crate) bucket_server: Option<Arc<UserBucketServer>>,
     pub(crate) keys: Arc<dyn ArchiveKeyProvider>,
-    pub(crate) landmark: Option<ExpectedFolderNameFn>,
+    pub(crate) landmark: Option<ArchiveIdentityFolderFn>,
 }
 
 struct ArchiveInner {
@@ -194,7 +194,7 @@ impl Archive {
         Key::from(format!("{}{name}{META_SUFFIX}", self.inner.prefix))
     }
 
-    pub(crate) fn data_key(&self, name: &ObjectName, data: &DataFileId) -> Key {
+    pub(crate) fn data_key(&self, name: &ObjectName, data: &ObjectDataFileName) -> Key {
         let prefix = &self.inner.prefix;
         let id = data.as_str();
         Key::from(format!("{prefix}{name}{DATA_SUFFIX}/{id}"))

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 
-use crate::limits::PREFIX_BYTES_MAX;
+use crate::size_retry_limits::PREFIX_BYTES_MAX;
 use crate::{ArchiveError, ObjectName};
 
 /// Where objects are kept: `archive.folder = "/srv/quorate"`, or a table `[archive.s3]`.

@@ -15,8 +15,8 @@ use quorate_cipher::ScratchFile;
 
 use crate::error::is_not_found;
 use crate::folder_durability::{blocking, sync_folder};
-use crate::limits::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::object_metadata::ObjectSidecarRecord;
+use crate::size_retry_limits::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::stream_checksum::StreamChecksum;
 use crate::{Archive, ArchiveError, ObjectFingerprint, ObjectName};
 

@@ -11,7 +11,7 @@ use quorate_cipher::{Cipher, EncryptionKey, TRAILER_BYTES};
 
 use crate::error::is_not_found;
 use crate::folder_durability::blocking;
-use crate::object_metadata::{DataFileId, ObjectSidecarRecord};
+use crate::object_metadata::{ObjectDataFileName, ObjectSidecarRecord};
 use crate::upload::{UploadInput, UploadPartReader};
 use crate::{Archive, ArchiveError, ObjectName};
 
@@ -129,7 +129,7 @@ impl Archive {
         key: &EncryptionKey,
     ) -> Result<bool, ArchiveError> {
         let new = ObjectSidecarRecord {
-            data: DataFileId::random(old.data.mark())?,
+            data: ObjectDataFileName::random(old.data.mark())?,
             replaces: Some(old.data.clone()),
             key: Some(key.id()),
             info: old.info,

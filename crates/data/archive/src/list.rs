@@ -4,7 +4,7 @@ use futures_util::TryStreamExt;
 use object_store::path::Path as Key;
 
 use crate::archive::META_SUFFIX;
-use crate::limits::LISTED_MAX;
+use crate::size_retry_limits::LISTED_MAX;
 use crate::{Archive, ArchiveError, ObjectName};
 
 impl Archive {

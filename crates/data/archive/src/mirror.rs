@@ -6,9 +6,9 @@ use object_store::{ObjectStoreExt, PutPayload};
 
 use crate::archive::Archive;
 use crate::error::ArchiveError;
-use crate::limits::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::name::ObjectName;
 use crate::object_metadata::ObjectSidecarRecord;
+use crate::size_retry_limits::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
 
 const OBJECTS_AT_ONCE: usize = 8;
 

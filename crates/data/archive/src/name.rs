@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::ArchiveError;
-use crate::limits::{NAME_BYTES_MAX, SEGMENT_BYTES_MAX};
+use crate::size_retry_limits::{NAME_BYTES_MAX, SEGMENT_BYTES_MAX};
 
 /// A checked name: segments of letters, digits, `.`, `-` and `_`, joined by `/`, as in
 /// `elasticache/us-east-1/nightly/0001.rdb`.

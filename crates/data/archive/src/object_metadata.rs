@@ -22,18 +22,18 @@ const ENCRYPTED_VERSION: u32 = 2;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ObjectSidecarRecord {
     /// The id of the file that holds the archive object's bytes.
-    pub(crate) data: DataFileId,
+    pub(crate) data: ObjectDataFileName,
     /// The archive object's size and checksum.
     pub(crate) info: ObjectFingerprint,
     /// The id of the key that encrypts the archive object; none if it is unencrypted.
     pub(crate) key: Option<String>,
     /// The earlier, unencrypted data file, which a crash may have left behind.
-    pub(crate) replaces: Option<DataFileId>,
+    pub(crate) replaces: Option<ObjectDataFileName>,
 }
 
 /// The name of an object's data file. It is random, so that two writers of one object name never write the same file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct DataFileId(String);
+pub(crate) struct ObjectDataFileName(String);
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -53,13 +53,13 @@ struct MetadataJson {
 /// The prefix of a data file's id whose next eight hex digits identify its writer. Older releases treat such an id like any other.
 const MARKED: &str = "0b1ec7ed";
 
-impl DataFileId {
-    pub(crate) fn random(mark: Option<u32>) -> Result<DataFileId, ArchiveError> {
+impl ObjectDataFileName {
+    pub(crate) fn random(mark: Option<u32>) -> Result<ObjectDataFileName, ArchiveError> {
         let mut bytes = [0; 16];
         SysRng.try_fill_bytes(&mut bytes).map_err(|error| {
             ArchiveError::io("generating an object id")(std::io::Error::other(error))
         })?;
-        Ok(DataFileId(match mark {
+        Ok(ObjectDataFileName(match mark {
             Some(mark) => format!("{MARKED}{mark:08x}{}", hex::encode(&bytes[8..])),
             None => hex::encode(bytes),
         }))
@@ -127,9 +127,9 @@ impl ObjectSidecarRecord {
             ));
         }
         Ok(ObjectSidecarRecord {
-            data: DataFileId(written.data),
+            data: ObjectDataFileName(written.data),
             key: written.key,
-            replaces: written.replaces.map(DataFileId),
+            replaces: written.replaces.map(ObjectDataFileName),
             info: ObjectFingerprint {
                 size_bytes: written.size_bytes,
                 sha256: written.sha256,
@@ -168,7 +168,7 @@ mod tests {
 
     fn description() -> ObjectSidecarRecord {
         ObjectSidecarRecord {
-            data: DataFileId(String::from("000102030405060708090a0b0c0d0e0f")),
+            data: ObjectDataFileName(String::from("000102030405060708090a0b0c0d0e0f")),
             key: None,
             replaces: None,
             info: ObjectFingerprint {

@@ -13,8 +13,8 @@ use quorate_cipher::{Cipher, ScratchFile};
 use crate::download::VerifiedPartStream;
 use crate::encryption::{encrypt_part, stored_bytes};
 use crate::folder_durability::blocking;
-use crate::limits::{OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::object_metadata::ObjectSidecarRecord;
+use crate::size_retry_limits::{OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::stream_checksum::StreamChecksum;
 use crate::{Archive, ArchiveError, ObjectFingerprint, ObjectName};
 

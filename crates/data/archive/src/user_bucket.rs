@@ -19,7 +19,7 @@ use object_store::{
 use tokio::io::{AsyncSeekExt, AsyncWriteExt};
 
 use crate::archive::{open_bucket, unsigned_bucket};
-use crate::limits::{LISTED_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
+use crate::size_retry_limits::{LISTED_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::{
     Archive, ArchiveBucketConfig, ArchiveConfig, ArchiveError, AwsSigningCredentials, ObjectName,
 };

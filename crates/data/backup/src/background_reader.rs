@@ -10,19 +10,19 @@ const BLOCKS_MAX: usize = 8;
 
 /// A stream with its next blocks in memory. The thread ends with the stream, or at its next block once this is dropped.
 #[derive(Debug)]
-pub struct ReadAhead {
+pub struct BackgroundStreamReader {
     /// The blocks that the background thread has read. An empty block marks the end of the stream.
     blocks: Receiver<io::Result<Vec<u8>>>,
     block: Cursor<Vec<u8>>,
     has_ended: bool,
 }
 
-impl ReadAhead {
+impl BackgroundStreamReader {
     /// Starts reading the stream on a background thread.
     ///
     /// # Errors
     /// When no thread can be started.
-    pub fn new(mut from: impl Read + Send + 'static) -> io::Result<ReadAhead> {
+    pub fn new(mut from: impl Read + Send + 'static) -> io::Result<BackgroundStreamReader> {
         let (sender, blocks) = sync_channel(BLOCKS_MAX);
         thread::Builder::new()
             .name(String::from("read-ahead"))
@@ -39,7 +39,7 @@ impl ReadAhead {
                     }
                 }
             })?;
-        Ok(ReadAhead {
+        Ok(BackgroundStreamReader {
             blocks,
             block: Cursor::default(),
             has_ended: false,
@@ -47,7 +47,7 @@ impl ReadAhead {
     }
 }
 
-impl Read for ReadAhead {
+impl Read for BackgroundStreamReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         if self.block.position() == self.block.get_ref().len() as u64 && !self.has_ended {
             let block = self.blocks.recv().map_err(io::Error::other)??;
@@ -72,10 +72,11 @@ mod tests {
         }
         let bytes: Vec<u8> = (0..=250).cycle().take(2 * BLOCK_BYTES + 7).collect();
         let mut read = Vec::new();
-        let mut whole = ReadAhead::new(Cursor::new(bytes.clone())).unwrap();
+        let mut whole = BackgroundStreamReader::new(Cursor::new(bytes.clone())).unwrap();
         whole.read_to_end(&mut read).unwrap();
         assert!(read == bytes && whole.read(&mut [0]).unwrap() == 0);
-        let mut broken = ReadAhead::new(Cursor::new(bytes).chain(FailingReader)).unwrap();
+        let mut broken =
+            BackgroundStreamReader::new(Cursor::new(bytes).chain(FailingReader)).unwrap();
         assert_eq!(
             broken.read_to_end(&mut read).unwrap_err().kind(),
             io::ErrorKind::BrokenPipe

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use quorate_base::{UnixMillis, daily_window_began};
 
-use crate::log_chain::{ArchivedLogRun, LogChain, open_chain};
+use crate::archived_log_ranges::{ArchivedLogRun, LogChain, open_chain};
 
 /// Backoff after a failed base backup.
 pub const BASE_PAUSE_MS: u64 = 600_000;

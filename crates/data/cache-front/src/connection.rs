@@ -14,7 +14,8 @@ use crate::listener::{CacheProtocol, ProxyState};
 use crate::memcached_discovery;
 use crate::redis_request_parser::RedisRequestParser;
 use crate::serverless::{
-    ServerlessClusterTopology, ServerlessPeerKind, ServerlessReplyParser, ServerlessRequestFilter,
+    AdvertisedServerlessTopology, ServerlessPeerKind, ServerlessReplyParser,
+    ServerlessRequestFilter,
 };
 
 /// The first byte of a TLS handshake. No command begins with it.
@@ -167,7 +168,7 @@ async fn reply(
             let unpaid = replies.take(
                 &read,
                 &mut rewritten,
-                &ServerlessClusterTopology { cache, called },
+                &AdvertisedServerlessTopology { cache, called },
             );
             if peer == ServerlessPeerKind::Client {
                 shared.meter.charge(unpaid);

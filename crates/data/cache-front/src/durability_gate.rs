@@ -19,8 +19,8 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
+use crate::durability_offset_probe::{ReplicationInfo, ReplicationOffsetReader};
 use crate::listener::{CacheProtocol, ProxyState};
-use crate::replication_probe::{ReplicationInfo, ReplicationProbe};
 
 /// Backoff after a failed attempt to confirm that writes are durable.
 const RETRY: Duration = Duration::from_millis(5);
@@ -112,7 +112,8 @@ pub(crate) async fn run_confirmations(shared: Arc<ProxyState>) {
         is_busy: false,
     };
     loop {
-        let ended = match ReplicationProbe::connect(&shared.engine, account, password).await {
+        let ended = match ReplicationOffsetReader::connect(&shared.engine, account, password).await
+        {
             Ok(mut probe) => driver.run(&mut probe).await,
             Err(error) => error,
         };
@@ -137,7 +138,7 @@ struct DurabilityGateDriver<'g> {
 }
 
 impl DurabilityGateDriver<'_> {
-    async fn run(&mut self, probe: &mut ReplicationProbe) -> io::Error {
+    async fn run(&mut self, probe: &mut ReplicationOffsetReader) -> io::Error {
         loop {
             self.gate.wanted.notified().await;
             let round = self.gate.begun.fetch_add(1, Ordering::SeqCst) + 1;
@@ -157,7 +158,7 @@ impl DurabilityGateDriver<'_> {
     /// replica may never reach the newest offset.
     async fn attempt(
         &mut self,
-        probe: &mut ReplicationProbe,
+        probe: &mut ReplicationOffsetReader,
         target: &mut Option<u64>,
     ) -> io::Result<bool> {
         if self.duty.has_changed().unwrap_or(true) {

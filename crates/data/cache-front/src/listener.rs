@@ -16,10 +16,10 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use crate::client_access_policy::FrontSettings;
 use crate::connection;
 use crate::durability_gate::{DurabilityGate, EngineReplicationRole};
 use crate::ecpu_meter::EcpuMeter;
-use crate::settings::FrontSettings;
 
 const BACKLOG: i32 = 4_096;
 /// Backoff after the kernel or the engine rejects a connection, as at a connection limit.

@@ -3,7 +3,7 @@
 //! Only logins and `CLIENT` commands are buffered whole. After malformed input the rest passes through unparsed, and the engine
 //! rejects it.
 
-use crate::settings::EngineCredentials;
+use crate::client_access_policy::EngineCredentials;
 
 /// The longest line or login that is buffered. The engines refuse longer lines too.
 pub(crate) const HELD_BYTES_MAX: usize = 64 << 10;

@@ -45,7 +45,7 @@ pub fn read_items(
         Compression::Zstd => Box::new(zstd::Decoder::new(file)?),
     };
     let taken = Rc::new(Cell::new(0));
-    let mut text = BufReader::new(SizeLimitedReader {
+    let mut text = BufReader::new(ItemSizeLimitedReader {
         from,
         taken: taken.clone(),
     });
@@ -117,12 +117,12 @@ fn begin(text: &mut impl BufRead) -> io::Result<()> {
 }
 
 /// A reader limited to the maximum text size of one item.
-pub(crate) struct SizeLimitedReader {
+pub(crate) struct ItemSizeLimitedReader {
     from: Box<dyn Read>,
     taken: Rc<Cell<usize>>,
 }
 
-impl Read for SizeLimitedReader {
+impl Read for ItemSizeLimitedReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         if self.taken.get() > TEXT_BYTES_MAX {
             return Err(io::Error::other("an item has more than 8 MB of text"));
@@ -135,14 +135,14 @@ impl Read for SizeLimitedReader {
 
 /// A line-buffered reader with lookahead from any position in the current line.
 pub(crate) struct LookaheadReader {
-    from: BufReader<SizeLimitedReader>,
+    from: BufReader<ItemSizeLimitedReader>,
     bytes: Vec<u8>,
     at: usize,
     pub(crate) line: u64,
 }
 
 impl LookaheadReader {
-    fn new(from: BufReader<SizeLimitedReader>) -> LookaheadReader {
+    fn new(from: BufReader<ItemSizeLimitedReader>) -> LookaheadReader {
         LookaheadReader {
             from,
             bytes: Vec::new(),

@@ -7,7 +7,7 @@ use futures_util::future::{join_all, try_join_all};
 use tokio::time::sleep;
 
 use quorate_dynamo_store::{
-    GlobalReplicationConfig, GlobalReplicationState, GlobalTableEffect, GlobalTableKeyRange,
+    GlobalReplicationConfig, GlobalReplicationState, GlobalTableKeyRange, GlobalTableRaftEntry,
     HybridTime,
 };
 
@@ -32,7 +32,7 @@ pub async fn apply_plan(
     plan: &GlobalReplicationConfig,
 ) -> Result<(), ReplicationError> {
     if leader.partition().sharing().lacks(revision, plan) {
-        carry_out(leader, GlobalTableEffect::Plan(revision, plan.clone())).await?;
+        carry_out(leader, GlobalTableRaftEntry::Plan(revision, plan.clone())).await?;
     }
     Ok(())
 }
@@ -102,7 +102,7 @@ async fn sweep(leader: &impl PartitionLeaderHandle) -> Result<(), ReplicationErr
             } else {
                 carry_out(
                     leader,
-                    GlobalTableEffect::Sweep {
+                    GlobalTableRaftEntry::Sweep {
                         marks,
                         swept: HybridTime::default(),
                     },
@@ -113,7 +113,7 @@ async fn sweep(leader: &impl PartitionLeaderHandle) -> Result<(), ReplicationErr
         }
         carry_out(
             leader,
-            GlobalTableEffect::Sweep {
+            GlobalTableRaftEntry::Sweep {
                 marks: Vec::new(),
                 swept: sharing.horizon,
             },

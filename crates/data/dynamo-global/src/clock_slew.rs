@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use quorate_dynamo_store::{GlobalTableEffect, HybridTime};
+use quorate_dynamo_store::{GlobalTableRaftEntry, HybridTime};
 
 use crate::partition_leader::{PartitionLeaderHandle, ReplicationError, carry_out};
 
@@ -33,7 +33,7 @@ pub(crate) async fn slew(leader: &impl PartitionLeaderHandle) -> Result<(), Repl
         }
         carry_out(
             leader,
-            GlobalTableEffect::Settle {
+            GlobalTableRaftEntry::Settle {
                 clock: HybridTime(slewed_ms << 16),
                 horizon: sharing.horizon,
             },

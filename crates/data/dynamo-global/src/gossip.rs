@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 
 use quorate_dynamo_store::{HybridTime, RegionalReplicaId};
 
-use crate::membership::{RegionalReplicas, ReplicaLifecycle, TableMembership};
+use crate::membership::{ReplicaLifecycle, ReplicaMembershipMap, TableMembership};
 use crate::outbound_progress::OutboundReplicationProgress;
 use crate::partition_leader::ReplicationError;
 
@@ -16,7 +16,7 @@ pub enum GossipPollResult {
     Absent,
     /// The polled region's list of the global table's replicas, after merging ours. Includes its replication progress if all its
     /// partitions answered.
-    Present(RegionalReplicas, Option<OutboundReplicationProgress>),
+    Present(ReplicaMembershipMap, Option<OutboundReplicationProgress>),
 }
 
 /// The I/O that one region's replica of a global table needs for gossip with the other regions. Two instances may run at once for
@@ -25,7 +25,7 @@ pub trait GossipIo: Sync {
     /// Durably merges a list of replicas into the local one, keeping each replica's later lifecycle state. Returns the result.
     fn merge(
         &self,
-        members: &RegionalReplicas,
+        members: &ReplicaMembershipMap,
     ) -> impl Future<Output = Result<TableMembership, ReplicationError>> + Send;
 
     /// Sends the global table's list of replicas to a peer region, which merges it. A region that is listed as `Creating` then
@@ -59,7 +59,7 @@ pub struct TombstonePurgeGossipState {
     ///
     /// Tombstones below that timestamp may be purged once all of them confirm that no region is joining. A new region's initial
     /// copy could still carry a deleted item.
-    delivered: Option<(RegionalReplicas, HybridTime)>,
+    delivered: Option<(ReplicaMembershipMap, HybridTime)>,
     clock: HybridTime,
 }
 
@@ -69,7 +69,7 @@ impl TombstonePurgeGossipState {
     /// # Errors
     /// When this region, or one of the others, did not answer. The other regions' responses are kept.
     pub async fn next(&mut self, envoy: &impl GossipIo) -> Result<(), ReplicationError> {
-        let group = envoy.merge(&RegionalReplicas::new()).await?;
+        let group = envoy.merge(&ReplicaMembershipMap::new()).await?;
         let visits = group
             .peers()
             .into_iter()

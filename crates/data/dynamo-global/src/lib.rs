@@ -20,7 +20,7 @@ mod strong_write_order;
 pub use background_work::{apply_plan, has_work, replicate_and_purge};
 pub use gossip::{GossipIo, GossipPollResult, TombstonePurgeGossipState};
 pub use membership::{
-    RegionalMembershipEntry, RegionalReplicas, ReplicaLifecycle, TableMembership,
+    RegionalMembershipEntry, ReplicaLifecycle, ReplicaMembershipMap, TableMembership,
 };
 pub use messages::{PeerRegionReply, ReplicationRequest};
 pub use outbound_progress::{

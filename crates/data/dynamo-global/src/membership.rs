@@ -57,7 +57,7 @@ impl RegionalMembershipEntry {
 }
 
 /// All regional replicas of a global table, including former ones.
-pub type RegionalReplicas = BTreeMap<RegionalReplicaId, RegionalMembershipEntry>;
+pub type ReplicaMembershipMap = BTreeMap<RegionalReplicaId, RegionalMembershipEntry>;
 
 /// A global table's membership, as one region's replica sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ pub struct TableMembership {
     /// Whether the table has multi-region strong consistency: a write needs a second region's vote.
     pub is_strong: bool,
     /// All regional replicas of the global table, including former ones.
-    pub members: RegionalReplicas,
+    pub members: ReplicaMembershipMap,
 }
 
 impl TableMembership {
@@ -108,7 +108,7 @@ impl TableMembership {
     }
 
     /// Merges in another region's list of the global table's replicas.
-    pub fn merge(&mut self, reported: &RegionalReplicas) {
+    pub fn merge(&mut self, reported: &ReplicaMembershipMap) {
         for (id, reported) in reported {
             let known = self.members.entry(*id).or_insert_with(|| reported.clone());
             known.state = known.state.max(reported.state);

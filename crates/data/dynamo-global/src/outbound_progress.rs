@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use quorate_dynamo_store::{
-    GlobalReplicationConfig, GlobalTableEffect, HybridTime, RegionWriteAdmission, RegionalReplicaId,
+    GlobalReplicationConfig, GlobalTableRaftEntry, HybridTime, RegionWriteAdmission,
+    RegionalReplicaId,
 };
 
 use crate::background_work::apply_plan;
@@ -56,7 +57,7 @@ pub async fn partition_progress(
     if before.clock < word.clock || before.horizon < word.horizon {
         carry_out(
             leader,
-            GlobalTableEffect::Settle {
+            GlobalTableRaftEntry::Settle {
                 clock: word.clock,
                 horizon: word.horizon,
             },

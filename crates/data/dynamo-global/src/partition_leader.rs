@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use quorate_dynamo_store::{
-    GlobalTableEffect, HashedItemKey, ItemWriteRejection, Latch, LatchTimeout, Partition,
+    GlobalTableRaftEntry, HashedItemKey, ItemWriteRejection, Latch, LatchTimeout, Partition,
     ReadError, RegionalReplicaId, StoreError,
 };
 
@@ -107,7 +107,7 @@ pub trait PartitionLeaderHandle: Sync {
     /// known, even if the caller stops waiting.
     fn commit(
         &self,
-        effect: GlobalTableEffect,
+        effect: GlobalTableRaftEntry,
         hold: Option<KeyLatch>,
     ) -> impl Future<Output = Result<bool, ReplicationError>> + Send;
 
@@ -122,7 +122,7 @@ pub trait PartitionLeaderHandle: Sync {
 /// Commits an unconditional Raft log entry, which only a change of leader can reject.
 pub(crate) async fn carry_out(
     leader: &impl PartitionLeaderHandle,
-    effect: GlobalTableEffect,
+    effect: GlobalTableRaftEntry,
 ) -> Result<(), ReplicationError> {
     let is_done = leader.commit(effect, None).await?;
     is_done

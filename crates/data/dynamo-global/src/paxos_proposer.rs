@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout};
 
 use quorate_dynamo_store::{
-    Ballot, GlobalTableEffect, HashedItemKey, RegionWriteAdmission, ReplicatedItemVersion,
+    Ballot, GlobalTableRaftEntry, HashedItemKey, RegionWriteAdmission, ReplicatedItemVersion,
 };
 
 use crate::messages::{PeerRegionReply, ReplicationRequest};
@@ -75,7 +75,10 @@ impl<'a, L: PartitionLeaderHandle> PaxosProposer<'a, L> {
         };
         if !self
             .leader
-            .commit(GlobalTableEffect::Promise(self.key.clone(), ballot), None)
+            .commit(
+                GlobalTableRaftEntry::Promise(self.key.clone(), ballot),
+                None,
+            )
             .await?
         {
             return Ok(None);

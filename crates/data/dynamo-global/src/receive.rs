@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use quorate_dynamo_store::{
-    GlobalTableEffect, HashedItemKey, PartitionId, RegionalReplicaId, ReplicatedItemVersion,
+    GlobalTableRaftEntry, HashedItemKey, PartitionId, RegionalReplicaId, ReplicatedItemVersion,
 };
 
 use crate::messages::{PeerRegionReply, ReplicationRequest};
@@ -101,7 +101,7 @@ pub async fn answer(
             admit(leader, base, &version).await?;
             let key = version.key.clone();
             if leader
-                .commit(GlobalTableEffect::Accept { base, version }, None)
+                .commit(GlobalTableRaftEntry::Accept { base, version }, None)
                 .await?
             {
                 return Ok(PeerRegionReply::Accepted);

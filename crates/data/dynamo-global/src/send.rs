@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use quorate_base::Backoff;
 use quorate_dynamo_store::{
-    ChangeSequence, GlobalTableEffect, Partition, RegionalReplicaId, ReplicatedItemVersion,
+    ChangeSequence, GlobalTableRaftEntry, Partition, RegionalReplicaId, ReplicatedItemVersion,
 };
 
 use crate::messages::{PeerRegionReply, ReplicationRequest};
@@ -129,7 +129,7 @@ impl<L: PartitionLeaderHandle> ReplicationSender<'_, L> {
             if from == peer.sent {
                 more.await?;
             } else if Instant::now() >= note_at || timeout_at(note_at, more).await.is_err() {
-                carry_out(leader, GlobalTableEffect::Sent(self.to, from)).await?;
+                carry_out(leader, GlobalTableRaftEntry::Sent(self.to, from)).await?;
                 note_at = Instant::now() + NOTE_EVERY;
                 continue;
             }
@@ -159,7 +159,7 @@ impl<L: PartitionLeaderHandle> ReplicationSender<'_, L> {
             self.send_until_received(page.found).await;
             carry_out(
                 self.leader,
-                GlobalTableEffect::Copied {
+                GlobalTableRaftEntry::Copied {
                     to: self.to,
                     revision: sharing.revision,
                     rest: page.rest,

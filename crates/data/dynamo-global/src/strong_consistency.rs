@@ -35,13 +35,13 @@ pub enum StrongWriteOutcome {
 /// The Paxos proposals that this region made for one client write, each with the client's response if it is chosen. Another region
 /// may complete any of these proposals, but at most one is chosen.
 #[derive(Default)]
-struct ClientWriteProposals {
+struct ClientWritePaxosProposals {
     answers: BTreeMap<Ballot, ItemWriteResponse>,
     /// The Paxos ballots of the item version that the last proposal modified.
     base: VersionPaxosMetadata,
 }
 
-impl ClientWriteProposals {
+impl ClientWritePaxosProposals {
     /// If one of these Paxos proposals is among the writes that an item version includes (`lineage`), returns that proposal's
     /// response.
     fn within(
@@ -83,7 +83,7 @@ pub async fn write(
     key: &HashedItemKey,
     op: &WriteOp,
 ) -> Result<StrongWriteOutcome, ReplicationError> {
-    let mut offers = ClientWriteProposals::default();
+    let mut offers = ClientWritePaxosProposals::default();
     match in_time(write_in_rounds(leader, key, op, &mut offers)).await {
         Err(trouble) if !offers.answers.is_empty() => {
             Err(ReplicationError::Unknown(trouble.to_string()))
@@ -104,7 +104,7 @@ async fn write_in_rounds(
     leader: &impl PartitionLeaderHandle,
     key: &HashedItemKey,
     op: &WriteOp,
-    offers: &mut ClientWriteProposals,
+    offers: &mut ClientWritePaxosProposals,
 ) -> Result<StrongWriteOutcome, ReplicationError> {
     let partition = leader.partition();
     let turn = partition.latch_proposals(key).await?;

@@ -1,7 +1,7 @@
 //! Attribute values on the wire: DynamoDB's JSON, `{"S":"x"}`, read and written without a tree in between.
 //!
 //! Owns AWS's error messages for a malformed value. Must not know which request a value belongs to: a request is a serde struct
-//! with [`JsonAttributeValueField`], [`WireItem`] and [`WireExpressionValues`] in it, and its error goes through [`AttributeValueJsonError::from`].
+//! with [`WireAttributeValue`], [`WireItem`] and [`WireExpressionValues`] in it, and its error goes through [`AttributeValueJsonError::from`].
 
 mod read;
 mod sets;
@@ -66,7 +66,7 @@ fn serialization<E: de::Error>(words: &str) -> E {
 /// # Errors
 /// When it is malformed, with AWS's message.
 pub fn read_value(json: &[u8]) -> Result<AttributeValue, AttributeValueJsonError> {
-    let JsonAttributeValueField(value) = serde_json::from_slice(json)?;
+    let WireAttributeValue(value) = serde_json::from_slice(json)?;
     Ok(value)
 }
 
@@ -91,7 +91,7 @@ pub fn write_item(item: &Item, out: &mut Vec<u8>) {
 
 /// An attribute value in its JSON form, as a field of a request or an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JsonAttributeValueField(pub AttributeValue);
+pub struct WireAttributeValue(pub AttributeValue);
 
 /// An item in its JSON form, as a field of a request or an answer.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

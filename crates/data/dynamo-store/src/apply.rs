@@ -10,9 +10,11 @@ use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::StoreError;
 use crate::global_table::VersionPaxosMetadata;
 use crate::key_layout::{self, TableRowKind};
-use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, ItemWriteLogEntry, LoggedPartitionChange};
 use crate::partition::{Partition, PartitionSchemaMetadata};
 use crate::partition_spec::position_of;
+use crate::raft_log_entry::{
+    ApplyOutcome, GsiOutboxEntry, ItemWriteLogEntry, PartitionRaftLogEntry,
+};
 use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding::{self, StoredItem};
 use crate::write_batch::StagedWriteBatch;
@@ -38,7 +40,7 @@ impl Partition {
         }
         let mut outcomes = Vec::with_capacity(effects.len());
         for bytes in effects {
-            outcomes.push(work.apply(LoggedPartitionChange::decode(bytes)?)?);
+            outcomes.push(work.apply(PartitionRaftLogEntry::decode(bytes)?)?);
         }
         work.head.mark = Some(SerdeByteString(mark.to_vec()));
         work.commit()?;
@@ -47,32 +49,32 @@ impl Partition {
 }
 
 impl StagedWriteBatch<'_> {
-    fn apply(&mut self, effect: LoggedPartitionChange) -> Result<ApplyOutcome, StoreError> {
+    fn apply(&mut self, effect: PartitionRaftLogEntry) -> Result<ApplyOutcome, StoreError> {
         match effect {
-            LoggedPartitionChange::Write(write) => self.apply_write(write),
-            LoggedPartitionChange::Prepare(prepare) => self.apply_prepare(prepare),
-            LoggedPartitionChange::Commit { txn } => self.apply_commit(txn, None),
-            LoggedPartitionChange::CommitAt { txn, stamp_ms } => {
+            PartitionRaftLogEntry::Write(write) => self.apply_write(write),
+            PartitionRaftLogEntry::Prepare(prepare) => self.apply_prepare(prepare),
+            PartitionRaftLogEntry::Commit { txn } => self.apply_commit(txn, None),
+            PartitionRaftLogEntry::CommitAt { txn, stamp_ms } => {
                 self.apply_commit(txn, Some(stamp_ms))
             }
-            LoggedPartitionChange::SetTaps { taps, clock_ms } => {
+            PartitionRaftLogEntry::SetTaps { taps, clock_ms } => {
                 Ok(self.apply_taps(taps, clock_ms))
             }
-            LoggedPartitionChange::Release { taps } => Ok(self.apply_release(&taps)),
-            LoggedPartitionChange::Share(effect) => self.apply_share(effect),
-            LoggedPartitionChange::Abort { txn } => self.apply_abort(txn),
-            LoggedPartitionChange::TrimOutbox { upto } => self.apply_trim(upto),
-            LoggedPartitionChange::IndexBatch { source, entries } => {
+            PartitionRaftLogEntry::Release { taps } => Ok(self.apply_release(&taps)),
+            PartitionRaftLogEntry::Share(effect) => self.apply_share(effect),
+            PartitionRaftLogEntry::Abort { txn } => self.apply_abort(txn),
+            PartitionRaftLogEntry::TrimOutbox { upto } => self.apply_trim(upto),
+            PartitionRaftLogEntry::IndexBatch { source, entries } => {
                 self.apply_batch(source, entries)
             }
-            LoggedPartitionChange::Fence { source } => self.apply_fence(source),
-            LoggedPartitionChange::Split {
+            PartitionRaftLogEntry::Fence { source } => self.apply_fence(source),
+            PartitionRaftLogEntry::Split {
                 at,
                 right,
                 right_items,
                 right_bytes,
             } => self.apply_split(at, right, right_items, right_bytes),
-            LoggedPartitionChange::SetIndexes {
+            PartitionRaftLogEntry::SetIndexes {
                 global_indexes,
                 ttl_attribute,
             } => {
@@ -90,7 +92,7 @@ impl StagedWriteBatch<'_> {
                 }
                 Ok(ApplyOutcome::Applied)
             }
-            LoggedPartitionChange::Backfill {
+            PartitionRaftLogEntry::Backfill {
                 index,
                 after,
                 limit,

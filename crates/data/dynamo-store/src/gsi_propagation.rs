@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::StoreError;
 use crate::key_layout::{self, TableRowKind};
-use crate::log_effect::{ApplyOutcome, GsiOutboxEntry};
 use crate::partition::Partition;
 use crate::partition_spec::{GsiSenderId, PartitionOwnerKind, position_of};
+use crate::raft_log_entry::{ApplyOutcome, GsiOutboxEntry};
 use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;

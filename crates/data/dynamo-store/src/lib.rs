@@ -21,19 +21,19 @@ mod gsi_propagation;
 mod hash_range_rows;
 mod key_layout;
 mod latch;
-mod log_effect;
+mod lsm_tombstone_compaction;
 mod net_changes;
 mod partition;
 mod partition_spec;
 mod pipelined_writes;
 mod query;
+mod raft_log_entry;
 mod raft_snapshot;
 mod result_page;
 mod scan;
 mod serde_byte_string;
 mod split;
 mod store;
-mod tombstone_compaction;
 mod transaction;
 mod ttl_index;
 mod value_encoding;
@@ -45,7 +45,7 @@ mod write_evaluation;
 mod tests;
 
 pub use bulk_load::{
-    BulkLoadBatch, BulkLoadRows, GsiBackfillPage, UnsortedBulkLoadItems, UnsortedGsiRows,
+    BulkLoadBatch, GsiBackfillPage, SortedBulkLoadRows, UnsortedBulkLoadItems, UnsortedGsiRows,
 };
 pub use changes::{
     ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLogMetadata, ChangeLogReadView,
@@ -54,13 +54,12 @@ pub use changes::{
 pub use configurable_limits::StoreLimits;
 pub use error::{ItemWriteRejection, ReadError, StoreError};
 pub use global_table::{
-    Ballot, GlobalReplicationConfig, GlobalReplicationState, GlobalTableEffect,
-    GlobalTableKeyRange, GlobalWriteTimestamp, HybridTime, KeyPage, PaxosRegister,
+    Ballot, GlobalReplicationConfig, GlobalReplicationState, GlobalTableKeyRange,
+    GlobalTableRaftEntry, GlobalWriteTimestamp, HybridTime, KeyPage, PaxosRegister,
     PeerRegionSendState, RegionWriteAdmission, RegionalReplicaId, ReplicatedItemVersion,
     ReplicationQueueEntry, VersionPaxosMetadata,
 };
 pub use latch::{Latch, LatchTimeout};
-pub use log_effect::{ApplyOutcome, GsiOutboxEntry, LoggedPartitionChange};
 pub use net_changes::NetItemChangeMap;
 pub use partition::{ItemReadResult, Partition, PartitionSizeStats};
 pub use partition_spec::{
@@ -69,6 +68,7 @@ pub use partition_spec::{
 };
 pub use pipelined_writes::PipelinedWriteGuard;
 pub use query::QueryPageRequest;
+pub use raft_log_entry::{ApplyOutcome, GsiOutboxEntry, PartitionRaftLogEntry};
 pub use result_page::{PageReadOptions, ReadIndexSelector, ResultPage};
 pub use scan::ScanPageRequest;
 pub use split::PartitionSplitPoint;

@@ -16,11 +16,11 @@ use crate::error::{ReadError, StoreError};
 use crate::global_table::GlobalReplicationState;
 use crate::key_layout::{self, TableRowKind};
 use crate::latch::{Latch, LatchTable, LatchTimeout};
+use crate::lsm_tombstone_compaction::TombstoneStatistics;
 use crate::partition_spec::{GsiSenderId, HashedItemKey, PartitionId, PartitionSpec, TxnId};
 use crate::pipelined_writes::{PendingItemImages, PipelinedWriteGuard};
 use crate::serde_byte_string::SerdeByteString;
 use crate::store::OpenPartitions;
-use crate::tombstone_compaction::TombstoneCompactionTrigger;
 use crate::value_encoding;
 use crate::write::EvaluatedWrite;
 
@@ -30,7 +30,7 @@ pub(crate) struct NodeKeyValueDatabase {
     pub(crate) db: EncryptedDatabase,
     pub(crate) rows: EncryptedKeyspace,
     pub(crate) limits: StoreLimits,
-    pub(crate) dead: Arc<TombstoneCompactionTrigger>,
+    pub(crate) dead: Arc<TombstoneStatistics>,
 }
 
 /// The metadata of a DynamoDB partition that rarely changes, such as its schema and index definitions.

@@ -15,7 +15,7 @@ use crate::serde_byte_string::SerdeByteString;
 
 /// The state that an item will have once its newest in-flight write is applied.
 #[derive(Debug, Clone)]
-pub(crate) struct PendingItemImage {
+pub(crate) struct InFlightWriteImage {
     serial: u64,
     pub(crate) epoch: u64,
     /// The revision of the index definitions when the in-flight write was evaluated.
@@ -27,16 +27,16 @@ pub(crate) struct PendingItemImage {
 /// For each item of a partition with uncommitted writes, the state that it will have once they are applied.
 #[derive(Debug, Default)]
 pub(crate) struct PendingItemImages {
-    by_key: Mutex<HashMap<Vec<u8>, PendingItemImage>>,
+    by_key: Mutex<HashMap<Vec<u8>, InFlightWriteImage>>,
     serial: AtomicU64,
 }
 
 impl PendingItemImages {
-    fn held(&self) -> MutexGuard<'_, HashMap<Vec<u8>, PendingItemImage>> {
+    fn held(&self) -> MutexGuard<'_, HashMap<Vec<u8>, InFlightWriteImage>> {
         self.by_key.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn of(&self, key: &HashedItemKey) -> Option<PendingItemImage> {
+    pub(crate) fn of(&self, key: &HashedItemKey) -> Option<InFlightWriteImage> {
         self.held().get(&key.0).cloned()
     }
 
@@ -48,7 +48,7 @@ impl PendingItemImages {
         stored: Option<SerdeByteString>,
     ) -> PipelinedWriteGuard {
         let serial = self.serial.fetch_add(1, Ordering::Relaxed);
-        let image = PendingItemImage {
+        let image = InFlightWriteImage {
             serial,
             epoch,
             revision,

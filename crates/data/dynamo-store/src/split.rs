@@ -7,11 +7,11 @@ use quorate_journal::encrypted::EncryptedRow;
 
 use crate::error::StoreError;
 use crate::key_layout::{self, TableRowKind};
-use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, StoredPreparedTransaction};
 use crate::partition::{
     Partition, PartitionApplyState, PartitionLifecycleState, PartitionSchemaMetadata,
 };
 use crate::partition_spec::{GsiSenderId, HashRange, PartitionId, position_of};
+use crate::raft_log_entry::{ApplyOutcome, GsiOutboxEntry, StoredPreparedTransaction};
 use crate::serde_byte_string::SerdeByteString;
 use crate::transaction::txn_of;
 use crate::value_encoding;

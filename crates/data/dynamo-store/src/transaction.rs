@@ -8,11 +8,11 @@ use crate::error::{ItemWriteRejection, StoreError};
 use crate::global_table::VersionPaxosMetadata;
 use crate::key_layout::{self, TableRowKind};
 use crate::latch::Latch;
-use crate::log_effect::{
-    ApplyOutcome, LoggedPartitionChange, PrepareTransactionEntry, StoredPreparedTransaction,
-};
 use crate::partition::Partition;
 use crate::partition_spec::{TxnId, position_of};
+use crate::raft_log_entry::{
+    ApplyOutcome, PartitionRaftLogEntry, PrepareTransactionEntry, StoredPreparedTransaction,
+};
 use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding;
 use crate::write::{ItemWriteResponse, WriteOp};
@@ -78,7 +78,7 @@ impl Partition {
             answers.push(answer);
         }
         let effect =
-            LoggedPartitionChange::Prepare(PrepareTransactionEntry { txn, record }).encode();
+            PartitionRaftLogEntry::Prepare(PrepareTransactionEntry { txn, record }).encode();
         Ok(PrepareOutcome { effect, answers })
     }
 

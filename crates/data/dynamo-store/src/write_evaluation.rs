@@ -12,9 +12,9 @@ use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::{ItemWriteRejection, ReadError, StoreError};
 use crate::key_layout::{self, TableRowKind};
 use crate::latch::Latch;
-use crate::log_effect::{IndexRowChange, ItemWriteLogEntry, LoggedPartitionChange};
 use crate::partition::{Partition, PartitionInner, VisiblePartitionState};
 use crate::partition_spec::{HashedItemKey, PartitionOwnerKind, PartitionSpec, TxnId};
+use crate::raft_log_entry::{IndexRowChange, ItemWriteLogEntry, PartitionRaftLogEntry};
 use crate::serde_byte_string::SerdeByteString;
 use crate::value_encoding::{self, StoredItem};
 use crate::write::{EvaluatedWrite, IndexCapacityUnits, ItemWriteResponse, WriteOp};
@@ -82,7 +82,7 @@ impl Partition {
         Ok(EvaluatedWrite {
             effect: one
                 .write
-                .map(|write| LoggedPartitionChange::Write(write).encode()),
+                .map(|write| PartitionRaftLogEntry::Write(write).encode()),
             answer: one.answer,
             image,
         })

@@ -10,7 +10,7 @@ use crate::CutoverOperations;
 use crate::SessionAdminConnection;
 use crate::{
     ArchivedLogPosition, EngineError, EngineExitKind, EngineProcess, ParameterApplyResult,
-    TableChecksumCursor, TableChecksumPass, UnarchivedLogRanges,
+    RestoreCheckChecksums, TableChecksumCursor, TransactionLogTail,
 };
 
 /// How a server is to stop.
@@ -194,7 +194,7 @@ pub trait SqlServer: Any + Send + Sync {
         &self,
         from: Option<TableChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksumPass, EngineError>;
+    ) -> Result<RestoreCheckChecksums, EngineError>;
 
     /// An opaque token that changes whenever a transaction ends. `copy` identifies the server's copy of the data.
     async fn ended(&self, copy: &str) -> Result<String, EngineError>;
@@ -209,7 +209,7 @@ pub trait SqlServer: Any + Send + Sync {
         after: &ArchivedLogPosition,
         end: &ArchivedLogPosition,
         bytes_max: u64,
-    ) -> Result<UnarchivedLogRanges<ArchivedLogPosition>, EngineError>;
+    ) -> Result<TransactionLogTail<ArchivedLogPosition>, EngineError>;
 
     /// Allows the server to delete its WAL or binlog up to the archived position.
     async fn release_archived(&self, archived: &ArchivedLogPosition) -> Result<(), EngineError>;
@@ -224,7 +224,7 @@ pub trait SqlServer: Any + Send + Sync {
 
 /// Upgrades a server's data to another major version, in a separate copy.
 #[async_trait]
-pub trait UpgradeTool: Send + Sync {
+pub trait MajorVersionUpgrader: Send + Sync {
     /// Creates the copy's folder, and checks whether the data can be upgraded, while its server runs.
     async fn check(&self) -> Result<(), EngineError>;
 

@@ -24,7 +24,7 @@ const POLICY_BYTES: usize = 24;
 const BY_IDENTIFIER: u32 = 2;
 
 /// A buffer for the argument of any of the ioctls. The largest is `fscrypt_add_key_arg`: 80 bytes and the key.
-type IoctlBuffer = [u8; 80 + size_of::<FolderKey>()];
+type FscryptIoctlBuffer = [u8; 80 + size_of::<FolderKey>()];
 
 /// A folder's fscrypt master key.
 pub type FolderKey = [u8; 64];
@@ -125,8 +125,12 @@ fn add_key(on: &File, key: &FolderKey) -> io::Result<Vec<u8>> {
 
 /// Issues an ioctl whose argument has these bytes at these offsets, and zeros elsewhere.
 #[allow(unsafe_code)]
-fn issue_ioctl(on: &File, request: u32, fields: &[(usize, &[u8])]) -> nix::Result<IoctlBuffer> {
-    let mut argument: IoctlBuffer = [0; size_of::<IoctlBuffer>()];
+fn issue_ioctl(
+    on: &File,
+    request: u32,
+    fields: &[(usize, &[u8])],
+) -> nix::Result<FscryptIoctlBuffer> {
+    let mut argument: FscryptIoctlBuffer = [0; size_of::<FscryptIoctlBuffer>()];
     for (at, bytes) in fields {
         argument[*at..at + bytes.len()].copy_from_slice(bytes);
     }

@@ -8,40 +8,40 @@ mod backup_pipe;
 mod cache_installs;
 mod cgroup;
 mod confine;
-mod cutover;
 pub mod data_tarball;
 mod database_server;
 pub mod disk_usage;
 pub mod durable_files;
+mod engine_folder_layout;
 mod error;
 mod file_permission_repair;
-mod folder;
 pub mod fscrypt;
 pub mod guard;
 mod lease_deadline;
-mod log_file_ranges;
 mod log_tail;
 pub mod logs;
-mod member;
+mod member_folder;
 pub mod memcached;
-pub mod missing_time_zones;
 mod object_inventory;
 mod os_account;
 mod paced_io;
 mod parameter_metadata;
-pub mod plugin_folder;
 mod process;
+pub mod quorate_plugin_folder;
 pub mod redis;
 mod replay_wait_reason;
 mod resource_usage;
+mod restore_verification_checksums;
 mod rootfs;
 pub mod sentinel;
 mod session_sampling;
 pub mod smoke_test;
 pub mod stray_processes;
-mod table_checksums;
+mod switchover_sql_operations;
 mod thread_states;
+pub mod time_zone_fallbacks;
 pub mod token_logins;
+mod transaction_log_ranges;
 mod version_output;
 mod wal_position;
 
@@ -51,23 +51,15 @@ pub use cache_installs::{
 };
 pub use cgroup::{CgroupLimits, CgroupUnavailableReason, enable_limits};
 pub use confine::{SandboxMechanisms, SandboxSettings, user_ids};
-pub use cutover::{
-    BlueGreenReplicationSettings, BlueSideTable, CutoverLogPosition, CutoverOperations,
-    CutoverSequenceValue, CutoverTableKind, PendingTableChecksum,
-};
 pub use database_server::{
-    DiskIoCounters, ServerActivityStats, SqlServer, StopMode, TemporaryFileUsage,
-    TransactionLogUsage, UpgradeTool,
+    DiskIoCounters, MajorVersionUpgrader, ServerActivityStats, SqlServer, StopMode,
+    TemporaryFileUsage, TransactionLogUsage,
 };
+pub use engine_folder_layout::{EngineFolder, TlsFiles, TlsPemBundle, fnv1a, remove_leftovers};
 pub use error::EngineError;
-pub use folder::{EngineFolder, TlsFiles, TlsPemBundle, fnv1a, remove_leftovers};
 pub use lease_deadline::LeaseDeadline;
-pub use log_file_ranges::{
-    ArchivedLogPosition, BinlogPosition, TimelineWalPosition, TransactionLogByteRange,
-    UnarchivedLogRanges,
-};
 pub use log_tail::{EngineStartupLog, NO_SPACE};
-pub use member::{
+pub use member_folder::{
     DataFolderState, FlushedPositionFile, LastRelayLogTransaction, MemberMarker, MemberPaths,
     MemberRole, ScrubOrRebuildRequest,
 };
@@ -80,14 +72,22 @@ pub use parameter_metadata::{
 pub use process::{EngineExitKind, EngineLaunchOptions, EngineProcess, blocking, millis};
 pub use replay_wait_reason::ReplayWaitReason;
 pub use resource_usage::{EngineResourceUsage, HostCapacity};
+pub use restore_verification_checksums::{
+    ChecksumComparison, ChecksumQueryResult, RestoreCheckChecksums, TableChecksumCursor,
+};
 pub use rootfs::{
     AddedEngineVersion, EngineHostOrRootfs, EngineMountSpec, EngineRootfs, EngineVersionStore,
     StagedRootfs,
 };
 pub use session_sampling::{SessionAdminConnection, SessionWaitEvent, UserSession};
-pub use table_checksums::{
-    ChecksumComparison, ChecksumQueryResult, TableChecksumCursor, TableChecksumPass,
+pub use switchover_sql_operations::{
+    BlueGreenReplicationSettings, BlueSideTable, CutoverLogPosition, CutoverOperations,
+    CutoverSequenceValue, SwitchoverChecksumFuture, TableComparisonReadMode,
 };
 pub use thread_states::{OsThreadStates, answers_login};
+pub use transaction_log_ranges::{
+    ArchivedLogPosition, ArchivedWalPosition, BinlogPosition, TransactionLogByteRange,
+    TransactionLogTail,
+};
 pub use version_output::output_of;
 pub use wal_position::{TimelineId, WalPosition};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use crate::{EngineError, SqlServer, TableChecksumPass};
+use crate::{EngineError, RestoreCheckChecksums, SqlServer};
 
 /// How long rows are read. Clients wait for that, and as long again for the copy's.
 const READ_MAX: Duration = Duration::from_secs(20);
@@ -14,7 +14,7 @@ const NAMED_MAX: usize = 5;
 pub struct ObjectInventory {
     /// One line for each object, such as `index shop.orders.by_day`.
     objects: BTreeSet<String>,
-    passes: Vec<TableChecksumPass>,
+    passes: Vec<RestoreCheckChecksums>,
 }
 
 impl ObjectInventory {
@@ -40,7 +40,7 @@ impl ObjectInventory {
 
     /// The checksums, for the copy to answer.
     #[must_use]
-    pub fn passes(&self) -> &[TableChecksumPass] {
+    pub fn passes(&self) -> &[RestoreCheckChecksums] {
         &self.passes
     }
 

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use crate::cgroup::{self, CgroupLimits, CgroupUnavailableReason};
+use crate::engine_folder_layout::EngineFolder;
 use crate::error::EngineError;
-use crate::folder::EngineFolder;
 use crate::guard::{
     EngineGuardPipe, EngineGuardProgram, GuardedCommand, GuardedEngineExit, Signal,
 };

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::engine_folder_layout::EngineFolder;
 use crate::error::EngineError;
-use crate::folder::EngineFolder;
 
 /// How long to wait for a dead node's supervisor process (guard) to release the folder's lock.
 const UNLOCK_WAIT: Duration = Duration::from_secs(3);

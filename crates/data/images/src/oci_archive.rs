@@ -13,7 +13,7 @@ use tar::Archive;
 
 use crate::digest_reader::{DigestReader, hex_of};
 use crate::error::ImageError;
-use crate::unpack::{LayerLocation, LocalContainerImage};
+use crate::unpack::{LayerFileByteRange, LocalContainerImage};
 
 const INDEX: &str = "index.json";
 /// Maximum size of a container image index or manifest. Real ones take a few kilobytes.
@@ -163,7 +163,7 @@ impl OciArchiveFileIndex<'_> {
     ) -> Result<LocalContainerImage, ImageError> {
         let layer = |digest: &String| {
             let (offset, size) = self.blob(digest)?;
-            Ok(LayerLocation {
+            Ok(LayerFileByteRange {
                 digest: digest.clone(),
                 file: self.path.to_path_buf(),
                 offset,

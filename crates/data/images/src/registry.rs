@@ -17,7 +17,7 @@ use quorate_base::Backoff;
 
 use crate::digest_reader::hex_of;
 use crate::error::ImageError;
-use crate::unpack::{LayerLocation, LocalContainerImage, PullProgress};
+use crate::unpack::{LayerFileByteRange, LocalContainerImage, PullProgress};
 
 /// Timeout for a container registry that sends nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -69,7 +69,7 @@ pub async fn pull(
     let mut layers = Vec::new();
     for (at, described) in manifest.layers.iter().enumerate() {
         let file = folder.join(hex_of(&described.digest)?);
-        let layer = LayerLocation::in_file(described, file);
+        let layer = LayerFileByteRange::in_file(described, file);
         let mut fetched = |bytes| {
             progress(PullProgress::Fetched {
                 layer: at + 1,
@@ -100,7 +100,7 @@ struct LayerDownload<'a> {
     client: &'a Client,
     image: &'a Reference,
     described: &'a OciDescriptor,
-    layer: &'a LayerLocation,
+    layer: &'a LayerFileByteRange,
     /// Bytes of the layer downloaded so far.
     bytes: u64,
 }

@@ -18,12 +18,12 @@ pub struct LocalContainerImage {
     pub name: String,
     /// The digest of the container image's manifest, which lists its layers' digests.
     pub digest: String,
-    pub(crate) layers: Vec<LayerLocation>,
+    pub(crate) layers: Vec<LayerFileByteRange>,
 }
 
 /// The location of a container image layer's bytes on this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct LayerLocation {
+pub(crate) struct LayerFileByteRange {
     pub(crate) digest: String,
     pub(crate) file: PathBuf,
     pub(crate) offset: u64,
@@ -53,10 +53,10 @@ pub enum PullProgress {
     },
 }
 
-impl LayerLocation {
+impl LayerFileByteRange {
     /// A container image layer that is stored in a file of its own.
-    pub(crate) fn in_file(described: &OciDescriptor, file: PathBuf) -> LayerLocation {
-        LayerLocation {
+    pub(crate) fn in_file(described: &OciDescriptor, file: PathBuf) -> LayerFileByteRange {
+        LayerFileByteRange {
             digest: described.digest.clone(),
             file,
             offset: 0,

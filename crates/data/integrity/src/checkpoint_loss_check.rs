@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::lost_page_comparison::{
-    PostgresCheckpoint, commits_in, is_status_file, logged_files, position_of,
+    CheckpointRedoAndXid, commits_in, is_status_file, logged_files, position_of,
 };
 use crate::page_scrubber::{FirstBadPage, PageDamageKind, files_below};
 use crate::postgres_pages::PAGE_BYTES;
@@ -24,7 +24,7 @@ const SHARED_FOLDER: &str = "global";
 
 /// A page that the checkpoint has written, near the end of its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct DataFileTailPage {
+struct CheckpointWitnessPage {
     number: u64,
     position: u64,
     /// The file's time of change when the page was read, in nanoseconds.
@@ -33,11 +33,11 @@ struct DataFileTailPage {
 
 /// The durable extent of a data folder's files at one checkpoint.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CheckpointDataExtent {
+pub struct DataFolderCheckpointBaseline {
     /// Where the checkpoint's recovery would begin.
     pub redo: u64,
     oldest_running: u32,
-    pages: BTreeMap<PathBuf, DataFileTailPage>,
+    pages: BTreeMap<PathBuf, CheckpointWitnessPage>,
     /// The number of commits in each file of `pg_xact`.
     commits: BTreeMap<PathBuf, usize>,
     /// The folders of the databases.
@@ -48,7 +48,7 @@ pub struct CheckpointDataExtent {
 
 /// How much a verification reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ExtentCheckDepth {
+pub enum CheckpointLossCheckDepth {
     /// The lengths of the tables, and the newest commits. This is quick enough for a failover.
     Lengths,
     /// Also one page of each table, and all commits.
@@ -82,13 +82,13 @@ fn read_position(file: &File, page: u64) -> io::Result<u64> {
     Ok(position_of(&head))
 }
 
-impl DataFileTailPage {
+impl CheckpointWitnessPage {
     /// Searches back from the file's end in growing steps. Pages that were changed after `redo` need not be on the disk yet.
     fn find(
         path: &Path,
         redo: u64,
-        known: Option<DataFileTailPage>,
-    ) -> io::Result<Option<DataFileTailPage>> {
+        known: Option<CheckpointWitnessPage>,
+    ) -> io::Result<Option<CheckpointWitnessPage>> {
         let found = fs::symlink_metadata(path)?;
         let changed_at = found.mtime() * 1_000_000_000 + found.mtime_nsec();
         let pages = found.len() / PAGE_BYTES as u64;
@@ -100,7 +100,7 @@ impl DataFileTailPage {
             let number = pages.saturating_sub(back);
             let position = read_position(&file, number)?;
             if (1..=redo).contains(&position) {
-                return Ok(Some(DataFileTailPage {
+                return Ok(Some(CheckpointWitnessPage {
                     number,
                     position,
                     changed_at,
@@ -111,12 +111,14 @@ impl DataFileTailPage {
         Ok(None)
     }
 
-    fn is_in(self, path: &Path, check: ExtentCheckDepth) -> io::Result<bool> {
+    fn is_in(self, path: &Path, check: CheckpointLossCheckDepth) -> io::Result<bool> {
         Ok(match check {
-            ExtentCheckDepth::Lengths => {
+            CheckpointLossCheckDepth::Lengths => {
                 fs::symlink_metadata(path)?.len() / PAGE_BYTES as u64 > self.number
             }
-            ExtentCheckDepth::Pages => read_position(&open(path)?, self.number)? >= self.position,
+            CheckpointLossCheckDepth::Pages => {
+                read_position(&open(path)?, self.number)? >= self.position
+            }
         })
     }
 }
@@ -151,7 +153,7 @@ fn bad_map_of(data: &Path, folder: &Path) -> io::Result<Option<PathBuf>> {
     Ok((!is_summed_at(4) && !is_summed_at(8)).then_some(file))
 }
 
-impl CheckpointDataExtent {
+impl DataFolderCheckpointBaseline {
     /// The extent at a later checkpoint, which is complete. Blocks.
     ///
     /// Every transaction from before the checkpoint must be ended or prepared. It could else have files that are not synced yet, or
@@ -162,15 +164,15 @@ impl CheckpointDataExtent {
     pub fn advanced(
         &self,
         data: &Path,
-        checkpoint: PostgresCheckpoint,
-    ) -> io::Result<CheckpointDataExtent> {
-        let mut next = CheckpointDataExtent {
+        checkpoint: CheckpointRedoAndXid,
+    ) -> io::Result<DataFolderCheckpointBaseline> {
+        let mut next = DataFolderCheckpointBaseline {
             redo: checkpoint.redo,
             oldest_running: checkpoint.oldest_running,
             prepared: files_below(data, Path::new(PREPARED_FOLDER), 0)?
                 .into_iter()
                 .collect(),
-            ..CheckpointDataExtent::default()
+            ..DataFolderCheckpointBaseline::default()
         };
         let mut folders = BTreeSet::new();
         for file in logged_files(data)? {
@@ -179,7 +181,7 @@ impl CheckpointDataExtent {
                 next.commits.extend(commits.map(|commits| (file, commits)));
                 continue;
             }
-            let page = DataFileTailPage::find(
+            let page = CheckpointWitnessPage::find(
                 &data.join(&file),
                 checkpoint.redo,
                 self.pages.get(&file).copied(),
@@ -206,10 +208,14 @@ impl CheckpointDataExtent {
     ///
     /// # Errors
     /// If a file cannot be read.
-    pub fn losses(&self, data: &Path, check: ExtentCheckDepth) -> io::Result<Vec<FirstBadPage>> {
+    pub fn losses(
+        &self,
+        data: &Path,
+        check: CheckpointLossCheckDepth,
+    ) -> io::Result<Vec<FirstBadPage>> {
         let mut lost = BTreeMap::new();
         let newest = self.commits.iter().rev();
-        for (file, commits) in newest.take(if check == ExtentCheckDepth::Lengths {
+        for (file, commits) in newest.take(if check == CheckpointLossCheckDepth::Lengths {
             1
         } else {
             usize::MAX
@@ -247,7 +253,7 @@ mod tests {
     use super::*;
 
     const TABLE: &str = "base/5/16400";
-    const CHECKPOINT: PostgresCheckpoint = PostgresCheckpoint {
+    const CHECKPOINT: CheckpointRedoAndXid = CheckpointRedoAndXid {
         redo: 100,
         oldest_running: 6,
     };
@@ -263,7 +269,7 @@ mod tests {
     }
 
     /// A table whose last two pages are not durable yet, and eight commits of which six count.
-    fn folder() -> (tempfile::TempDir, CheckpointDataExtent) {
+    fn folder() -> (tempfile::TempDir, DataFolderCheckpointBaseline) {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path();
         fs::create_dir_all(data.join("base/5")).unwrap();
@@ -277,13 +283,17 @@ mod tests {
             fs::write(data.join(folder).join(MAP_FILE), &map).unwrap();
         }
         write_table(data, &[10, 20, 30, 110, 0]);
-        let extent = CheckpointDataExtent::default()
+        let extent = DataFolderCheckpointBaseline::default()
             .advanced(data, CHECKPOINT)
             .unwrap();
         (folder, extent)
     }
 
-    fn lost(extent: &CheckpointDataExtent, data: &Path, check: ExtentCheckDepth) -> Vec<PathBuf> {
+    fn lost(
+        extent: &DataFolderCheckpointBaseline,
+        data: &Path,
+        check: CheckpointLossCheckDepth,
+    ) -> Vec<PathBuf> {
         let lost = extent.losses(data, check).unwrap();
         lost.into_iter().map(|bad| bad.file).collect()
     }
@@ -299,8 +309,11 @@ mod tests {
             (&[10, 15, 30], false, true),
         ] {
             write_table(folder.path(), positions);
-            let found = [ExtentCheckDepth::Lengths, ExtentCheckDepth::Pages]
-                .map(|check| !lost(&extent, folder.path(), check).is_empty());
+            let found = [
+                CheckpointLossCheckDepth::Lengths,
+                CheckpointLossCheckDepth::Pages,
+            ]
+            .map(|check| !lost(&extent, folder.path(), check).is_empty());
             assert_eq!(found, [by_length, by_page], "{positions:?}");
         }
     }
@@ -310,7 +323,7 @@ mod tests {
         let (folder, extent) = folder();
         fs::remove_file(folder.path().join(TABLE)).unwrap();
         assert_eq!(
-            lost(&extent, folder.path(), ExtentCheckDepth::Lengths),
+            lost(&extent, folder.path(), CheckpointLossCheckDepth::Lengths),
             [Path::new(TABLE)]
         );
     }
@@ -328,7 +341,7 @@ mod tests {
             fs::write(folder.path().join(file), content).unwrap();
             let expected = Vec::from_iter(is_lost.then(|| PathBuf::from(file)));
             assert_eq!(
-                lost(&extent, folder.path(), ExtentCheckDepth::Lengths),
+                lost(&extent, folder.path(), CheckpointLossCheckDepth::Lengths),
                 expected,
                 "{content:?}"
             );

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::checkpoint_loss_check::{absent_as_none, open};
-use crate::doublewrite_witness::checkpointed_pages;
+use crate::doublewrite_page_versions::checkpointed_pages;
 use crate::innodb_pages::{InnodbPageFormat, PAGE_BYTES};
 use crate::page_scrubber::{FirstBadPage, PageDamageKind, PageFormat};
 use crate::recoverable_log_end::big_endian;

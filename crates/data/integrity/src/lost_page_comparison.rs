@@ -30,7 +30,7 @@ const COMMITTED: u8 = 1;
 
 /// A copy's last checkpoint.
 #[derive(Debug, Clone, Copy)]
-pub struct PostgresCheckpoint {
+pub struct CheckpointRedoAndXid {
     /// Where its recovery would begin.
     pub redo: u64,
     /// All transactions before this one had ended.
@@ -100,7 +100,7 @@ impl FilePageVersions {
     pub fn first_lost(
         &self,
         other: &FilePageVersions,
-        checkpoint: PostgresCheckpoint,
+        checkpoint: CheckpointRedoAndXid,
     ) -> Option<FirstBadPage> {
         let is_lost = |(number, theirs): (usize, &Option<PageVersion>)| {
             let own = self
@@ -132,7 +132,7 @@ impl FilePageVersions {
     fn first_lost_commit(
         &self,
         other: &FilePageVersions,
-        checkpoint: PostgresCheckpoint,
+        checkpoint: CheckpointRedoAndXid,
     ) -> Option<usize> {
         let first = first_transaction(&self.file)?;
         let mut commits = commits_before(&other.statuses, first, checkpoint.oldest_running);
@@ -221,8 +221,8 @@ mod tests {
         }
     }
 
-    fn at(redo: u64, oldest_running: u32) -> PostgresCheckpoint {
-        PostgresCheckpoint {
+    fn at(redo: u64, oldest_running: u32) -> CheckpointRedoAndXid {
+        CheckpointRedoAndXid {
             redo,
             oldest_running,
         }

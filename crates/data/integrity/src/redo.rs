@@ -31,16 +31,16 @@ pub fn scan_redo(data: &Path) -> io::Result<Option<RecoverableLogEnd>> {
 }
 
 /// A file that is read in chunks.
-struct ChunkedFileReader {
+struct RedoLogFileReader {
     file: File,
     bytes: u64,
     chunk: Vec<u8>,
     chunk_at: u64,
 }
 
-impl ChunkedFileReader {
-    fn new(file: File) -> io::Result<ChunkedFileReader> {
-        Ok(ChunkedFileReader {
+impl RedoLogFileReader {
+    fn new(file: File) -> io::Result<RedoLogFileReader> {
+        Ok(RedoLogFileReader {
             bytes: file.metadata()?.len(),
             file,
             chunk: Vec::new(),
@@ -69,7 +69,7 @@ impl ChunkedFileReader {
 
 /// MariaDB's one file: a header, and a ring of mini-transactions that each end with a sequence bit and a checksum.
 struct MariadbRedoRing {
-    file: ChunkedFileReader,
+    file: RedoLogFileReader,
     first_lsn: u64,
     capacity: u64,
 }
@@ -78,7 +78,7 @@ const RING_AT: u64 = 12_288;
 const WRITE_BYTES_MAX: u64 = 4_096;
 
 fn scan_mariadb(file: File) -> io::Result<Option<RecoverableLogEnd>> {
-    let mut file = ChunkedFileReader::new(file)?;
+    let mut file = RedoLogFileReader::new(file)?;
     let header = file.intact(0, 512)?.filter(|it| it.starts_with(b"Phys"));
     let Some(first_lsn) = header.map(|header| big_endian(&header[8..16])) else {
         return Ok(None);
@@ -173,7 +173,7 @@ pub(crate) fn mysql_checkpoint(data: &Path) -> io::Result<Option<u64>> {
 }
 
 /// MySQL's redo files, each with its first LSN.
-type RedoFiles = Vec<(u64, ChunkedFileReader)>;
+type RedoFiles = Vec<(u64, RedoLogFileReader)>;
 
 /// Also returns the last checkpoint.
 fn read_headers(folder: &Path) -> io::Result<(RedoFiles, Option<u64>)> {
@@ -184,7 +184,7 @@ fn read_headers(folder: &Path) -> io::Result<(RedoFiles, Option<u64>)> {
         if path.to_string_lossy().ends_with("_tmp") {
             continue;
         }
-        let mut file = ChunkedFileReader::new(File::open(&path)?)?;
+        let mut file = RedoLogFileReader::new(File::open(&path)?)?;
         let header = file.intact(0, 512)?;
         let Some(header) = header.filter(|header| big_endian(&header[..4]) == FORMAT) else {
             continue;
@@ -206,7 +206,7 @@ fn scan_mysql(folder: &Path) -> io::Result<Option<RecoverableLogEnd>> {
     };
     // The used bytes of the intact block that begins at an LSN.
     let mut used = |lsn: u64| -> io::Result<Option<u64>> {
-        let holds = |(first, file): &&mut (u64, ChunkedFileReader)| {
+        let holds = |(first, file): &&mut (u64, RedoLogFileReader)| {
             (*first..first + file.bytes.saturating_sub(BLOCKS_AT)).contains(&lsn)
         };
         let Some((first, file)) = files.iter_mut().find(holds) else {

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use mysql_async::Row;
 use quorate_engines::{
-    BinlogPosition, EngineError, TransactionLogByteRange, UnarchivedLogRanges, blocking,
+    BinlogPosition, EngineError, TransactionLogByteRange, TransactionLogTail, blocking,
 };
 use quorate_integrity::first_bad_event_in;
 
@@ -69,7 +69,7 @@ impl RunningMysql {
         after: &BinlogPosition,
         end: &BinlogPosition,
         bytes_max: u64,
-    ) -> Result<UnarchivedLogRanges<BinlogPosition>, EngineError> {
+    ) -> Result<TransactionLogTail<BinlogPosition>, EngineError> {
         let files = self.log_files()?;
         let mut at = after.clone();
         let goes_on = after.copy == end.copy;
@@ -129,7 +129,7 @@ impl RunningMysql {
             return Err(gap(&damage));
         }
         self.check_statements(&parts, after.transaction).await?;
-        Ok(UnarchivedLogRanges {
+        Ok(TransactionLogTail {
             parts,
             end: at,
             left_at,

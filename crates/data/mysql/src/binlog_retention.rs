@@ -27,20 +27,20 @@ const ARCHIVED_MARGIN: Duration = Duration::from_secs(10);
 
 /// When a MySQL or MariaDB server started, and when it had last written its binlog before that start.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct BinlogStartupTimes {
+pub(crate) struct BinlogRetentionStartTimes {
     at: Instant,
     logged: Option<UnixMillis>,
 }
 
-impl BinlogStartupTimes {
+impl BinlogRetentionStartTimes {
     /// Records the start time and the last binlog write. Call it before the server starts, which opens a new binlog file.
-    pub(crate) fn now(data: &Path) -> BinlogStartupTimes {
+    pub(crate) fn now(data: &Path) -> BinlogRetentionStartTimes {
         // Ignore errors: a new database has no binlog, and the server itself reports an unreadable one.
         let last = log_files(data).ok().and_then(|mut files| files.pop());
         let written = last.and_then(|file| fs::metadata(data.join(file)).ok()?.modified().ok());
         let age = written.and_then(|written| written.elapsed().ok());
         let age_ms = age.map(quorate_engines::millis);
-        BinlogStartupTimes {
+        BinlogRetentionStartTimes {
             at: Instant::now(),
             logged: age_ms.map(|age_ms| UnixMillis(UnixMillis::now().0.saturating_sub(age_ms))),
         }

@@ -13,7 +13,7 @@ use quorate_engines::{EngineError, blocking, write_behind};
 use crate::admin::literal;
 use crate::binlog::end_of;
 use crate::copy_strategy::{
-    CopyClientStallReason, DataCopyTargetServer, add_log, is_log, remove_files,
+    ClientWaitDuringCopyReason, DataCopyTargetServer, add_log, is_log, remove_files,
 };
 use crate::memory_tables;
 use crate::paused_copy::copy_tree;
@@ -36,7 +36,7 @@ impl RunningMysql {
     pub(crate) async fn copy_by_plugin(
         &self,
         to: DataCopyTargetServer,
-    ) -> Result<Option<CopyClientStallReason>, EngineError> {
+    ) -> Result<Option<ClientWaitDuringCopyReason>, EngineError> {
         let from = self.paths().data();
         let data = to.server.paths().data();
         let aside = to.server.paths().root().join("other-tables");
@@ -56,7 +56,7 @@ impl RunningMysql {
             add_log(&from, &data, &file, bytes)
         });
         completed.await.map_err(EngineError::io(DOING))?;
-        Ok(has_others.then_some(CopyClientStallReason::ForOtherEngines))
+        Ok(has_others.then_some(ClientWaitDuringCopyReason::ForOtherEngines))
     }
 
     /// Clones InnoDB into `data`, and copies the files of other engines into `aside`. True if there are such tables.

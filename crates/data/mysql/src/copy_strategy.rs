@@ -33,7 +33,7 @@ pub struct DataCopyTargetServer {
 
 /// Whether a server's process is paused while its data is copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CopyPauseMode {
+pub enum ServerPauseForCopy {
     /// Pause the server only if the data is small, or the engine cannot copy it online.
     IfNeeded,
     /// Always pause the server for the copy, because an online copy has failed.
@@ -42,21 +42,21 @@ pub enum CopyPauseMode {
 
 /// Why clients had to wait while a large database was copied. Shown as a sentence for users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CopyClientStallReason {
+pub enum ClientWaitDuringCopyReason {
     /// The server's process was paused during the copy of its data, for this reason.
     Paused(&'static str),
     /// Clients had to wait because MySQL's non-InnoDB tables were locked during the copy.
     ForOtherEngines,
 }
 
-impl fmt::Display for CopyClientStallReason {
+impl fmt::Display for ClientWaitDuringCopyReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            CopyClientStallReason::Paused(why) => write!(
+            ClientWaitDuringCopyReason::Paused(why) => write!(
                 f,
                 "The DB instance was paused while its data was copied: {why}"
             ),
-            CopyClientStallReason::ForOtherEngines => {
+            ClientWaitDuringCopyReason::ForOtherEngines => {
                 f.write_str("Writes to tables outside InnoDB had to wait while the data was copied")
             }
         }
@@ -71,8 +71,8 @@ impl RunningMysql {
     pub async fn copy(
         &self,
         to: DataCopyTargetServer,
-        pausing: CopyPauseMode,
-    ) -> Result<Option<CopyClientStallReason>, EngineError> {
+        pausing: ServerPauseForCopy,
+    ) -> Result<Option<ClientWaitDuringCopyReason>, EngineError> {
         let data = to.server.paths().data();
         let keeps_log = to.keeps_log;
         let wait = self.copy_with_log(to, pausing).await?;
@@ -86,19 +86,23 @@ impl RunningMysql {
     async fn copy_with_log(
         &self,
         to: DataCopyTargetServer,
-        pausing: CopyPauseMode,
-    ) -> Result<Option<CopyClientStallReason>, EngineError> {
+        pausing: ServerPauseForCopy,
+    ) -> Result<Option<ClientWaitDuringCopyReason>, EngineError> {
         let why = match pausing {
             _ if self.is_small()? => None,
-            CopyPauseMode::Always => Some("copying it while it works has failed"),
-            CopyPauseMode::IfNeeded => match self.lacks_for_hot_copy(to.server.host()).await? {
-                None if self.flavour() == Flavour::Mysql => return self.copy_by_plugin(to).await,
-                None => return self.copy_by_tool(&to.server).await.map(|()| None),
-                lacks => lacks,
-            },
+            ServerPauseForCopy::Always => Some("copying it while it works has failed"),
+            ServerPauseForCopy::IfNeeded => {
+                match self.lacks_for_hot_copy(to.server.host()).await? {
+                    None if self.flavour() == Flavour::Mysql => {
+                        return self.copy_by_plugin(to).await;
+                    }
+                    None => return self.copy_by_tool(&to.server).await.map(|()| None),
+                    lacks => lacks,
+                }
+            }
         };
         self.copy_paused(&to.server.paths().data()).await?;
-        Ok(why.map(CopyClientStallReason::Paused))
+        Ok(why.map(ClientWaitDuringCopyReason::Paused))
     }
 
     /// Whether [`RunningMysql::stream_copy`] is the way to copy the server, if mariadb-backup is installed. MySQL's clone plugin

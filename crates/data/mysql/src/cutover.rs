@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use quorate_engines::{
     BlueGreenReplicationSettings, BlueSideTable, CutoverLogPosition, CutoverOperations,
-    CutoverSequenceValue, CutoverTableKind, EngineError, PendingTableChecksum,
+    CutoverSequenceValue, EngineError, SwitchoverChecksumFuture, TableComparisonReadMode,
 };
 
 use crate::admin::{identifier, literal};
@@ -197,9 +197,9 @@ impl CutoverOperations for RunningMysql {
                 columns,
                 bytes: column(&row, 2).parse().unwrap_or(0),
                 kind: if column(&row, 3) == "InnoDB" {
-                    CutoverTableKind::Transactional
+                    TableComparisonReadMode::Transactional
                 } else {
-                    CutoverTableKind::Nontransactional
+                    TableComparisonReadMode::Nontransactional
                 },
             });
         }
@@ -231,11 +231,14 @@ impl CutoverOperations for RunningMysql {
         Ok(Some(Box::new(session)))
     }
 
-    async fn snapshot(&self, table: &BlueSideTable) -> Result<PendingTableChecksum, EngineError> {
+    async fn snapshot(
+        &self,
+        table: &BlueSideTable,
+    ) -> Result<SwitchoverChecksumFuture, EngineError> {
         let session = self.session();
         let name = format!("{}.{}", identifier(&table.database), table.name);
         let begin = match table.kind {
-            CutoverTableKind::Nontransactional => &format!("LOCK TABLES {name} READ"),
+            TableComparisonReadMode::Nontransactional => &format!("LOCK TABLES {name} READ"),
             _ => "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
         };
         for sql in [

@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 use quorate_engines::{BackupPipe, EngineError, blocking, write_behind};
 
 use crate::copy_strategy::{DataCopyTargetServer, add_log, drop_old_log, remove_files};
+use crate::data_folder_tools::{option, run, run_beside};
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
 use crate::mbstream;
 use crate::running_server::RunningMysql;
 use crate::server::MysqlServer;
-use crate::tools::{option, run, run_beside};
 
 const DOING: &str = "copy the data";
 const TOOL: &str = "mariadb-backup";

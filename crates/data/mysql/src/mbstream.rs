@@ -69,7 +69,7 @@ impl Read for StreamedTablespaceReader {
 }
 
 /// The destination of one file's chunks in a backup stream.
-enum BackupChunkDestination {
+enum MbstreamFileOutput {
     /// The file is a tablespace whose blocks go over this channel to the thread that stores them. The number counts the bytes sent
     /// so far.
     HandedOn(SyncSender<Vec<u8>>, u64),
@@ -80,7 +80,7 @@ struct MbstreamSplitter<'a, R> {
     stream: BufReader<R>,
     rest: &'a Path,
     tablespaces: SyncSender<(PathBuf, StreamedTablespaceReader)>,
-    open: HashMap<PathBuf, BackupChunkDestination>,
+    open: HashMap<PathBuf, MbstreamFileOutput>,
 }
 
 impl<R: Read> MbstreamSplitter<'_, R> {
@@ -130,8 +130,8 @@ impl<R: Read> MbstreamSplitter<'_, R> {
             let bytes = left.min(BLOCK_BYTES);
             let block = self.block(bytes)?;
             match self.open.get_mut(path) {
-                Some(BackupChunkDestination::Folder(file)) => file.write_all_at(&block, at)?,
-                Some(BackupChunkDestination::HandedOn(blocks, sent)) if *sent == at => {
+                Some(MbstreamFileOutput::Folder(file)) => file.write_all_at(&block, at)?,
+                Some(MbstreamFileOutput::HandedOn(blocks, sent)) if *sent == at => {
                     blocks.send(block).map_err(|_| io::ErrorKind::BrokenPipe)?;
                     *sent += bytes;
                 }
@@ -149,9 +149,8 @@ impl<R: Read> MbstreamSplitter<'_, R> {
         }
         // Stream only one tablespace at a time, and write others to disk. The storing thread is sequential, so a second open
         // stream would deadlock.
-        let is_handed_on = |target: &BackupChunkDestination| {
-            matches!(target, BackupChunkDestination::HandedOn(..))
-        };
+        let is_handed_on =
+            |target: &MbstreamFileOutput| matches!(target, MbstreamFileOutput::HandedOn(..));
         let target = if is_tablespace(path) && !self.open.values().any(is_handed_on) {
             let (blocks, coming) = sync_channel(BLOCKS_AHEAD);
             let present = Cursor::default();
@@ -161,9 +160,9 @@ impl<R: Read> MbstreamSplitter<'_, R> {
             );
             let sent = self.tablespaces.send(begun);
             sent.map_err(|_| io::ErrorKind::BrokenPipe)?;
-            BackupChunkDestination::HandedOn(blocks, 0)
+            MbstreamFileOutput::HandedOn(blocks, 0)
         } else {
-            BackupChunkDestination::Folder(File::create(self.place(path)?)?)
+            MbstreamFileOutput::Folder(File::create(self.place(path)?)?)
         };
         self.open.insert(path.to_owned(), target);
         Ok(())

@@ -7,7 +7,7 @@ use std::fs;
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_engines::{EngineError, TableChecksumPass, blocking, durable_files};
+use quorate_engines::{EngineError, RestoreCheckChecksums, blocking, durable_files};
 
 use crate::binlog::ONE_SEQUENCE;
 use crate::binlog_archiving::logged_by;
@@ -113,7 +113,7 @@ impl MysqlServer {
         config: MysqlConfig,
         admin_password: &str,
         legs: Vec<ArchivedPrimaryBinlog>,
-        sums: &TableChecksumPass,
+        sums: &RestoreCheckChecksums,
     ) -> Result<(), EngineError> {
         let seen = parse_transactions(self.host().install.flavour, &sums.seen);
         self.replay_until(config, admin_password, legs, ReplayTarget::Seen(seen))

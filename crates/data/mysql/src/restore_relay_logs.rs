@@ -14,7 +14,7 @@ use quorate_base::UnixMillis;
 use crate::binlog::{
     BinlogEventKind, BinlogReader, BinlogTransactionHeader, MAGIC, previous, start_of_stream,
 };
-use crate::binlog_event_statuses::ScheduledEventStatuses;
+use crate::event_scheduler_tracking::ScheduledEventStatuses;
 use crate::gtid_domains::is_domain;
 use crate::gtid_set::GtidSet;
 

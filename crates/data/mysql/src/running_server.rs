@@ -12,11 +12,11 @@ use quorate_engines::{
 use tokio::sync::Mutex;
 
 use crate::admin::{MysqlAdminConnector, literal};
-use crate::binlog_event_statuses::ScheduledEventStatuses;
-use crate::binlog_retention::BinlogStartupTimes;
+use crate::binlog_retention::BinlogRetentionStartTimes;
 use crate::binlog_statement_scan::BinlogScanPosition;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig, MysqlRole};
 use crate::error_conversion::mysql_error;
+use crate::event_scheduler_tracking::ScheduledEventStatuses;
 use crate::external_source::ExternalReplicationAttempt;
 use crate::flavour::Flavour;
 use crate::install::{MysqlInstall, MysqlVersion};
@@ -49,7 +49,7 @@ pub struct RunningMysql {
     pub(crate) outcome: Mutex<ParameterStatus>,
     /// None unless the server is a read replica.
     pub(crate) replica: Mutex<Option<ReplicaWriteAndFilterState>>,
-    started: BinlogStartupTimes,
+    started: BinlogRetentionStartTimes,
     /// Whether the server started as a replica with MEMORY tables, and so lacks some of their rows.
     lacks_memory_rows: bool,
     admin: MysqlAdminConnector,
@@ -87,7 +87,7 @@ impl RunningMysql {
             MysqlConfig,
             ParameterStatus,
             AddedServerExtensions,
-            BinlogStartupTimes,
+            BinlogRetentionStartTimes,
         ),
         lacks_memory_rows: bool,
         (admin, admin_password): (AdminAccount, &str),
@@ -137,7 +137,7 @@ impl RunningMysql {
         &self.account_watch
     }
 
-    pub(crate) fn started(&self) -> BinlogStartupTimes {
+    pub(crate) fn started(&self) -> BinlogRetentionStartTimes {
         self.started
     }
 

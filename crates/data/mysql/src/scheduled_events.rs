@@ -6,7 +6,7 @@
 use quorate_engines::EngineError;
 
 use crate::admin::{identifier, literal};
-use crate::binlog_event_statuses::ScheduledEventStatuses;
+use crate::event_scheduler_tracking::ScheduledEventStatuses;
 use crate::flavour::Flavour;
 use crate::running_server::RunningMysql;
 

@@ -9,7 +9,7 @@ use quorate_engines::{
 };
 
 use crate::admin::{plain_session, quiet_session};
-use crate::binlog_retention::BinlogStartupTimes;
+use crate::binlog_retention::BinlogRetentionStartTimes;
 use crate::buffer_pool_check::require_fit;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig};
 use crate::flavour::Flavour;
@@ -23,7 +23,7 @@ use crate::read_only::UNLOGGED;
 use crate::running_server::RunningMysql;
 use crate::server_extensions::AddedServerExtensions;
 use crate::table_name_case::{self, LOWER_CASE};
-use crate::{memory_tables, plugin};
+use crate::{memory_tables, server_plugins};
 
 /// The installation, account and supervisor program that all MySQL or MariaDB servers of a node share.
 #[derive(Debug, Clone)]
@@ -197,7 +197,7 @@ impl MysqlServer {
         if lacks_rows {
             command.extend(memory_tables::options(flavour));
         }
-        let started = BinlogStartupTimes::now(&paths.data());
+        let started = BinlogRetentionStartTimes::now(&paths.data());
         let process = EngineProcess::launch(EngineLaunchOptions {
             guard: &self.host.guard,
             account,
@@ -265,7 +265,7 @@ fn first_statements(
         let function = format!(
             "CREATE FUNCTION IF NOT EXISTS aurora_version RETURNS STRING SONAME '{}';\n\
              DELETE FROM mysql.func WHERE name = 'aurora_version';\n",
-            plugin::AURORA_FILE
+            server_plugins::AURORA_FILE
         );
         statements.push_str(&function);
     }

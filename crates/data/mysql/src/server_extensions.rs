@@ -7,16 +7,16 @@ use quorate_engines::{EngineError, output_of};
 
 use crate::flavour::Flavour;
 use crate::paths::MysqlPaths;
-use crate::plugin::AvailablePlugins;
 use crate::running_server::RunningMysql;
 use crate::server::MysqlEnvironment;
-use crate::{collation_compat, plugin, semi_sync_shims};
+use crate::server_plugins::AvailableQuoratePlugins;
+use crate::{mysql8_collation_backport, semi_sync_preload_modules, server_plugins};
 
 /// The plugins, collation and preloaded module that Quorate can add to a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct AddedServerExtensions {
     /// The installation's plugins and ours.
-    pub(crate) plugins: Option<AvailablePlugins>,
+    pub(crate) plugins: Option<AvailableQuoratePlugins>,
     /// The folder with the installation's collations and MySQL 8's default one.
     pub(crate) collations: Option<PathBuf>,
     /// The preloaded library that keeps a commit's wait for the standby from ending early.
@@ -32,15 +32,15 @@ impl AddedServerExtensions {
     ) -> AddedServerExtensions {
         if host.install.flavour == Flavour::Mysql {
             return AddedServerExtensions {
-                plugins: plugin::provide(host, paths, is_clusters).await,
+                plugins: server_plugins::provide(host, paths, is_clusters).await,
                 collations: None,
-                in_step: semi_sync_shims::provide(host),
+                in_step: semi_sync_preload_modules::provide(host),
             };
         }
         AddedServerExtensions {
-            plugins: plugin::provide(host, paths, is_clusters).await,
-            collations: collation_compat::provide(host),
-            in_step: semi_sync_shims::provide(host).filter(|_| !is_clusters),
+            plugins: server_plugins::provide(host, paths, is_clusters).await,
+            collations: mysql8_collation_backport::provide(host),
+            in_step: semi_sync_preload_modules::provide(host).filter(|_| !is_clusters),
         }
     }
 }
@@ -51,19 +51,21 @@ impl MysqlEnvironment {
     pub(crate) async fn missing_features(&self, paths: &MysqlPaths) -> Vec<String> {
         let flavour = self.install.flavour;
         let version = self.install.version;
-        let plugins = plugin::provide(self, paths, true).await;
+        let plugins = server_plugins::provide(self, paths, true).await;
         let has_limits = plugins.as_ref().is_some_and(|found| found.limits);
         let (aurora, tokens) = plugins.map_or((false, false), |found| (found.aurora, found.tokens));
         let without = |what: &str| format!("{flavour} {version} runs without {what}.");
         let in_step = "Quorate's module for commits that wait for a standby";
         let losses = [
-            (!has_limits).then(|| without(plugin::LIMITS_LOSS)),
-            (!tokens).then(|| plugin::lacks_tokens(self).unwrap_or_else(|| without("IAM logins"))),
+            (!has_limits).then(|| without(server_plugins::LIMITS_LOSS)),
+            (!tokens).then(|| {
+                server_plugins::lacks_tokens(self).unwrap_or_else(|| without("IAM logins"))
+            }),
             (!aurora).then(|| {
                 self.lacks_aurora_tables()
                     .unwrap_or_else(|| without("the tables that Aurora's drivers read"))
             }),
-            semi_sync_shims::provide(self)
+            semi_sync_preload_modules::provide(self)
                 .is_none()
                 .then(|| without(in_step)),
         ];

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use quorate_engines::{
     ArchivedLogPosition, CutoverOperations, EngineError, EngineExitKind, EngineProcess,
-    LastRelayLogTransaction, ParameterApplyResult, ServerActivityStats, SessionAdminConnection,
-    SqlServer, StopMode, TableChecksumCursor, TableChecksumPass, TemporaryFileUsage,
-    TransactionLogUsage, UnarchivedLogRanges, UpgradeTool, answers_login,
+    LastRelayLogTransaction, MajorVersionUpgrader, ParameterApplyResult, RestoreCheckChecksums,
+    ServerActivityStats, SessionAdminConnection, SqlServer, StopMode, TableChecksumCursor,
+    TemporaryFileUsage, TransactionLogTail, TransactionLogUsage, answers_login,
 };
 use rand::Rng;
 
@@ -187,7 +187,7 @@ impl SqlServer for RunningMysql {
         &self,
         from: Option<TableChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksumPass, EngineError> {
+    ) -> Result<RestoreCheckChecksums, EngineError> {
         self.checksums(from, deadline).await
     }
 
@@ -206,7 +206,7 @@ impl SqlServer for RunningMysql {
         after: &ArchivedLogPosition,
         end: &ArchivedLogPosition,
         bytes_max: u64,
-    ) -> Result<UnarchivedLogRanges<ArchivedLogPosition>, EngineError> {
+    ) -> Result<TransactionLogTail<ArchivedLogPosition>, EngineError> {
         let (ArchivedLogPosition::Mariadb(after), ArchivedLogPosition::Mariadb(end)) = (after, end)
         else {
             return Err(ArchivedLogPosition::of_another_engine());
@@ -243,7 +243,7 @@ pub struct MysqlMajorUpgradeJob {
 }
 
 #[async_trait]
-impl UpgradeTool for MysqlMajorUpgradeJob {
+impl MajorVersionUpgrader for MysqlMajorUpgradeJob {
     async fn check(&self) -> Result<(), EngineError> {
         self.tool.check(&self.server).await
     }

@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 
 use mysql_async::{Row, Value};
 use quorate_engines::{
-    ChecksumComparison, ChecksumQueryResult, EngineError, TableChecksumCursor, TableChecksumPass,
-    blocking,
+    ChecksumComparison, ChecksumQueryResult, EngineError, RestoreCheckChecksums,
+    TableChecksumCursor, blocking,
 };
 
 use crate::admin::{MysqlAdminConnector, identifier};
 use crate::binlog_archiving::logged_by;
+use crate::changes_near_snapshot::{ChecksumPassBinlogBounds, ChecksumUnsafeTables};
 use crate::flavour::Flavour;
 use crate::pitr_replay::parse_transactions;
 use crate::running_server::RunningMysql;
-use crate::snapshot_unsafe_tables::{SnapshotBinlogWindow, TablesChangedNearSnapshot};
 
 const DOING: &str = "take checksums";
 /// Target size of one checksummed range. A user's `ALTER TABLE`, or a write to a non-transactional table, waits for at most one
@@ -67,15 +67,15 @@ impl RunningMysql {
         &self,
         from: Option<TableChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksumPass, EngineError> {
+    ) -> Result<RestoreCheckChecksums, EngineError> {
         let flavour = self.flavour();
         let reader = ChecksumSessions::open(self, deadline).await?;
         let before = parse_transactions(flavour, &one(&reader.held, logged_by(flavour)).await?);
         tokio::time::sleep(SETTLE).await;
-        let mut sums = TableChecksumPass {
+        let mut sums = RestoreCheckChecksums {
             is_from_start: from.is_none(),
             seen: reader.take_snapshot(flavour).await?,
-            ..TableChecksumPass::default()
+            ..RestoreCheckChecksums::default()
         };
         // MySQL cannot tell which of the transactions that were committing are in the checksum's snapshot. So record the binlog's
         // end, as an upper bound on them.
@@ -97,13 +97,13 @@ impl RunningMysql {
             }
         }
         drop(reader);
-        let window = SnapshotBinlogWindow {
+        let window = ChecksumPassBinlogBounds {
             before,
             seen: parse_transactions(flavour, &sums.seen),
             unsure_until,
         };
         let data = self.paths().data();
-        let touched = blocking(move || TablesChangedNearSnapshot::read(&data, &window)).await;
+        let touched = blocking(move || ChecksumUnsafeTables::read(&data, &window)).await;
         let touched = touched.map_err(EngineError::io(DOING))?;
         if touched.has_unsure_rows() {
             let rows = self.session().ask_within(SLOW_MAX, DOING, CASCADED).await?;
@@ -132,7 +132,7 @@ impl RunningMysql {
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
     pub async fn compare(
         &self,
-        sums: &TableChecksumPass,
+        sums: &RestoreCheckChecksums,
     ) -> Result<ChecksumComparison, EngineError> {
         let session = self.session();
         let mut answers = Vec::new();
@@ -213,7 +213,7 @@ impl ChecksumSessions {
         &self,
         table: &TableToChecksum,
         mut key: Option<String>,
-        sums: &mut TableChecksumPass,
+        sums: &mut RestoreCheckChecksums,
     ) -> Result<Option<TableChecksumCursor>, EngineError> {
         let part = |query, answer| ChecksumQueryResult {
             database: table.database.clone(),

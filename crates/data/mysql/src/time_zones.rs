@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use jiff::Timestamp;
 use jiff::tz::{self, Dst, Offset};
 use quorate_engines::EngineError;
-use quorate_engines::missing_time_zones::{MissingTimeZoneSource, missing_zones};
+use quorate_engines::time_zone_fallbacks::{TimeZoneFallbackSource, missing_zones};
 
 use crate::admin::literal;
 use crate::running_server::RunningMysql;
@@ -73,8 +73,8 @@ impl TimeZoneTables {
         names.sort();
         let missing = missing_zones(|name| names.iter().any(|own| own.eq_ignore_ascii_case(name)));
         let missing = missing.into_iter().map(|(name, source)| match source {
-            MissingTimeZoneSource::Alias(other) => (name, tz::db().get(other)),
-            MissingTimeZoneSource::Bundled(rules) => (name, tz::TimeZone::tzif(name, rules)),
+            TimeZoneFallbackSource::Alias(other) => (name, tz::db().get(other)),
+            TimeZoneFallbackSource::Bundled(rules) => (name, tz::TimeZone::tzif(name, rules)),
         });
         let own = names.iter().map(|name| (name.as_str(), tz::db().get(name)));
         for (name, zone) in own.chain(missing) {

@@ -7,6 +7,7 @@ use quorate_engines::{EngineError, ObjectInventory, blocking, durable_files};
 
 use crate::bootstrap_accounts::convert_master_password;
 use crate::config::MysqlConfig;
+use crate::data_folder_tools::{option, run_beside};
 use crate::flavour::Flavour;
 use crate::object_inventory::{confirm_census, take_census};
 use crate::password::PasswordHash;
@@ -15,7 +16,6 @@ use crate::paused_copy::copy_tree;
 use crate::pitr_replay::STOP_MAX;
 use crate::running_server::RunningMysql;
 use crate::server::MysqlServer;
-use crate::tools::{option, run_beside};
 use crate::upgrade_check::{check_accounts, check_on_later_version, check_transactions};
 
 const MARIADB_TOOL: &str = "mariadb-upgrade";

@@ -7,6 +7,7 @@ use quorate_engines::EngineError;
 use crate::admin::identifier;
 use crate::bootstrap_accounts::has_recorded_password;
 use crate::config::MysqlConfig;
+use crate::data_folder_tools::install_in_place;
 use crate::flavour::Flavour;
 use crate::install::MysqlVersion;
 use crate::password::{NATIVE, PasswordHash};
@@ -18,7 +19,6 @@ use crate::server::MysqlServer;
 use crate::sql_server_impl::admin_password;
 use crate::table_checksums::{SESSION, column};
 use crate::table_name_case::LOWER_CASE;
-use crate::tools::install_in_place;
 use crate::unparsable_binlog_programs::StoredProgramDefinition;
 
 /// The first MySQL version without native password authentication.

@@ -16,9 +16,9 @@ use quorate_engines::{
     EngineError, EngineOsAccount, MemberPaths, TlsFiles, durable_files, user_ids,
 };
 
+use crate::bundled_preload_libraries::PreloadModulePaths;
 use crate::conninfo::UpstreamSettings;
 use crate::preload_list::preloaded;
-use crate::preload_module_build::PreloadModulePaths;
 use crate::shared_standby::PAUSE_COMMAND;
 use crate::token_users::token_rules;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};

@@ -5,6 +5,8 @@
 mod admin_connection;
 mod backup_stream;
 mod bootstrap_roles;
+mod bundled_locales;
+mod bundled_preload_libraries;
 mod cancel_forwarding;
 mod config;
 mod conninfo;
@@ -18,13 +20,11 @@ mod error_conversion;
 mod flushed_wal;
 mod installations;
 mod lag;
-mod locales;
 mod logical_slots;
 mod mvcc_snapshot;
 mod non_wal_state;
 mod pitr_replay;
 mod preload_list;
-mod preload_module_build;
 mod running_server;
 mod server;
 mod server_statistics;
@@ -37,7 +37,7 @@ mod startup_migrations;
 mod status_queries;
 mod sync_replication;
 mod table_checksums;
-mod temporary_files;
+mod temp_file_usage;
 mod token_users;
 mod tools;
 mod upgrade;
@@ -47,6 +47,7 @@ mod wal_record_reader;
 mod wal_segment_ranges;
 
 pub use bootstrap_roles::{PostgresInitialRoles, bootstrap, create_database, set_master_password};
+pub use bundled_preload_libraries::MAJORS as MODULE_MAJORS;
 pub use cancel_forwarding::CancelRequestOutcome;
 pub use config::PostgresConfig;
 pub use conninfo::UpstreamSettings;
@@ -58,10 +59,9 @@ pub use flushed_wal::ReplayedAndFlushedWal;
 pub use installations::{PostgresInstall, PostgresVersion, find_postgres};
 pub use lag::FollowerLag;
 pub use logical_slots::{
-    LostSlot, SlotRecorder, SlotTakeover, SlotTakeoverOutcome, StandbySlotWalRetention,
+    SlotLostInFailover, SlotRecorder, SlotTakeover, SlotTakeoverOutcome, StandbySlotWalRetention,
 };
 pub use non_wal_state::unreplicated;
-pub use preload_module_build::MAJORS as MODULE_MAJORS;
 pub use running_server::RunningPostgres;
 pub use server::{PostgresNodeContext, PostgresServer};
 pub use shared_standby::log_to_replay;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_engines::{EngineError, StopMode, TableChecksumPass, TimelineId, WalPosition};
+use quorate_engines::{EngineError, RestoreCheckChecksums, StopMode, TimelineId, WalPosition};
 
 use crate::admin_connection::CommitWaitMode;
 use crate::config::PostgresConfig;
@@ -93,7 +93,7 @@ impl PostgresServer {
         &self,
         config: PostgresConfig,
         control: &ControlData,
-        sums: &mut TableChecksumPass,
+        sums: &mut RestoreCheckChecksums,
     ) -> Result<(), EngineError> {
         let unreached = || EngineError::Replay {
             why: String::from("the log does not have the time of the checksums"),

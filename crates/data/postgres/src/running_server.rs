@@ -17,9 +17,9 @@ use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
 use crate::admin_connection::{CommitWaitMode, PostgresAdminConnector};
+use crate::bundled_preload_libraries::PreloadModulePaths;
 use crate::config::PostgresConfig;
 use crate::error_conversion::sql_error;
-use crate::preload_module_build::PreloadModulePaths;
 use crate::status_queries::{ask, get, pending_restart};
 
 /// Bounds of the backoff between readiness polls.
@@ -48,7 +48,7 @@ pub struct RunningPostgres {
 }
 
 /// A newly started server's process, with the paths and settings that it was started with.
-pub(crate) struct PostgresLaunchInfo {
+pub(crate) struct NewlyStartedPostgres {
     pub(crate) process: EngineProcess,
     pub(crate) paths: MemberPaths,
     pub(crate) account: EngineOsAccount,
@@ -69,8 +69,8 @@ impl RunningPostgres {
     }
 
     /// Wraps a newly started server process in a handle.
-    pub(crate) fn adopt(launched: PostgresLaunchInfo) -> RunningPostgres {
-        let PostgresLaunchInfo {
+    pub(crate) fn adopt(launched: NewlyStartedPostgres) -> RunningPostgres {
+        let NewlyStartedPostgres {
             process,
             paths,
             account,

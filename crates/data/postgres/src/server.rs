@@ -10,11 +10,11 @@ use quorate_engines::{
     EngineOsAccount, EngineProcess, LeaseDeadline, MemberPaths,
 };
 
+use crate::bundled_preload_libraries::PreloadModulePaths;
 use crate::config::PostgresConfig;
 use crate::installations::PostgresInstall;
-use crate::preload_module_build::PreloadModulePaths;
-use crate::running_server::{PostgresLaunchInfo, RunningPostgres};
-use crate::{locales, logical_slots};
+use crate::running_server::{NewlyStartedPostgres, RunningPostgres};
+use crate::{bundled_locales, logical_slots};
 
 /// The settings of a [server for a rehearsal](PostgresServer::for_rehearsal). They also hold on hosts without seccomp.
 const REHEARSAL: [(&str, &str); 3] = [
@@ -155,7 +155,7 @@ impl PostgresServer {
             Some(config.upstream.is_some() || config.waits_for_upstream),
         )?;
         let data = paths.data();
-        let mut command = locales::before_command_on(&self.host, &data)
+        let mut command = bundled_locales::before_command_on(&self.host, &data)
             .map_err(EngineError::io("unpack the locales"))?;
         command.extend(postgres_command(&self.host.install, &data));
         let process = EngineProcess::launch(EngineLaunchOptions {
@@ -171,7 +171,7 @@ impl PostgresServer {
             stop: Signal::Interrupt,
             view,
         });
-        Ok(RunningPostgres::adopt(PostgresLaunchInfo {
+        Ok(RunningPostgres::adopt(NewlyStartedPostgres {
             process: process.await?,
             paths: paths.clone(),
             account: account.clone(),

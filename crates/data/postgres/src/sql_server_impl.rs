@@ -7,16 +7,16 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use quorate_engines::{
     ArchivedLogPosition, CutoverOperations, EngineError, EngineExitKind, EngineProcess,
-    LastRelayLogTransaction, ParameterApplyResult, ServerActivityStats, SessionAdminConnection,
-    SqlServer, StopMode, TableChecksumCursor, TableChecksumPass, TemporaryFileUsage,
-    TransactionLogUsage, UnarchivedLogRanges, UpgradeTool, answers_login,
+    LastRelayLogTransaction, MajorVersionUpgrader, ParameterApplyResult, RestoreCheckChecksums,
+    ServerActivityStats, SessionAdminConnection, SqlServer, StopMode, TableChecksumCursor,
+    TemporaryFileUsage, TransactionLogTail, TransactionLogUsage, answers_login,
 };
 
 use crate::error_conversion::sql_error;
 use crate::sessions::PostgresSessionMonitor;
 use crate::{
     CancelRequestOutcome, PostgresConfig, PostgresUpgrade, RunningPostgres, analyze,
-    end_async_streams, keep_password_users, run_migrations, set_master_password, temporary_files,
+    end_async_streams, keep_password_users, run_migrations, set_master_password, temp_file_usage,
 };
 
 #[async_trait]
@@ -108,11 +108,11 @@ impl SqlServer for RunningPostgres {
     }
 
     async fn temporary_files(&self) -> Result<TemporaryFileUsage, EngineError> {
-        temporary_files::measure(&*self.admin().await?).await
+        temp_file_usage::measure(&*self.admin().await?).await
     }
 
     async fn end_spilling_sessions(&self, bytes_max: u64) -> Result<usize, EngineError> {
-        temporary_files::end_largest(&*self.admin().await?, bytes_max).await
+        temp_file_usage::end_largest(&*self.admin().await?, bytes_max).await
     }
 
     async fn log_bytes_held_by_users(&self) -> Result<u64, EngineError> {
@@ -163,7 +163,7 @@ impl SqlServer for RunningPostgres {
         &self,
         from: Option<TableChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksumPass, EngineError> {
+    ) -> Result<RestoreCheckChecksums, EngineError> {
         self.checksums(from, deadline).await
     }
 
@@ -181,7 +181,7 @@ impl SqlServer for RunningPostgres {
         after: &ArchivedLogPosition,
         end: &ArchivedLogPosition,
         bytes_max: u64,
-    ) -> Result<UnarchivedLogRanges<ArchivedLogPosition>, EngineError> {
+    ) -> Result<TransactionLogTail<ArchivedLogPosition>, EngineError> {
         let (ArchivedLogPosition::Postgres(after), ArchivedLogPosition::Postgres(end)) =
             (after, end)
         else {
@@ -225,7 +225,7 @@ pub struct PostgresUpgradeTool {
 }
 
 #[async_trait]
-impl UpgradeTool for PostgresUpgradeTool {
+impl MajorVersionUpgrader for PostgresUpgradeTool {
     async fn check(&self) -> Result<(), EngineError> {
         self.tool.prepare(self.later.clone()).await?;
         self.tool.check(&self.server).await

@@ -13,7 +13,7 @@ use crate::admin_connection::CommitWaitMode;
 use crate::bootstrap_roles::{identifier, literal, run};
 use crate::error_conversion::sql_error;
 use crate::running_server::RunningPostgres;
-use crate::{ADMIN_DATABASE, ADMIN_ROLE, TOKEN_ROLE, locales};
+use crate::{ADMIN_DATABASE, ADMIN_ROLE, TOKEN_ROLE, bundled_locales};
 
 /// Settings that RDS lets its master user change for a session, a role or a database, and PostgreSQL only a superuser. An
 /// extension's setting can be granted before its library is loaded.
@@ -97,9 +97,9 @@ pub async fn run_migrations(
         CANCELS_ARE_FORBIDDEN
     };
     let admin = server.admin().await?;
-    let (collations, library) = if locales::are_used(&server.paths().data()) {
+    let (collations, library) = if bundled_locales::are_used(&server.paths().data()) {
         (
-            locales::collations() + &locales::refresh_versions(),
+            bundled_locales::collations() + &bundled_locales::refresh_versions(),
             library_version(&admin).await?,
         )
     } else {
@@ -170,7 +170,7 @@ pub async fn run_migrations(
 async fn library_version(admin: &Client) -> Result<String, EngineError> {
     let doing = || sql_error("query the version of the C library");
     let row = admin
-        .query_one(locales::LIBRARY_VERSION, &[])
+        .query_one(bundled_locales::LIBRARY_VERSION, &[])
         .await
         .map_err(doing())?;
     let version: Option<String> = row.try_get(0).map_err(doing())?;

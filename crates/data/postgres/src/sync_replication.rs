@@ -75,7 +75,7 @@ impl Drop for SyncReplicationEnableGuard<'_> {
 }
 
 /// A test commit that waits for the synchronous standby, on a connection of its own.
-struct ProbeCommit {
+struct SyncStandbyProbeCommit {
     pid: i32,
     commit: JoinHandle<Result<(), tokio_postgres::Error>>,
 }
@@ -140,7 +140,10 @@ impl RunningPostgres {
     }
 
     /// Repeats test commits until one is seen to wait for the synchronous standby.
-    async fn probe_until_it_waits(&self, admin: &Client) -> Result<ProbeCommit, EngineError> {
+    async fn probe_until_it_waits(
+        &self,
+        admin: &Client,
+    ) -> Result<SyncStandbyProbeCommit, EngineError> {
         loop {
             let probe = self.start_probe().await?;
             while !probe.commit.is_finished() {
@@ -153,7 +156,7 @@ impl RunningPostgres {
         }
     }
 
-    async fn start_probe(&self) -> Result<ProbeCommit, EngineError> {
+    async fn start_probe(&self) -> Result<SyncStandbyProbeCommit, EngineError> {
         let doing = || sql_error("commit a probe");
         let client = self
             .admin
@@ -166,7 +169,7 @@ impl RunningPostgres {
             .map_err(doing())?;
         let pid = row.try_get(0).map_err(doing())?;
         let commit = tokio::spawn(async move { client.batch_execute(PROBE).await });
-        Ok(ProbeCommit { pid, commit })
+        Ok(SyncStandbyProbeCommit { pid, commit })
     }
 
     /// Turns synchronous replication off, and returns once no commit waits. Call it only after recording that the standby must

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use quorate_engines::{
-    ChecksumComparison, ChecksumQueryResult, EngineError, TableChecksumCursor, TableChecksumPass,
+    ChecksumComparison, ChecksumQueryResult, EngineError, RestoreCheckChecksums,
+    TableChecksumCursor,
 };
 use tokio_postgres::Client;
 
@@ -63,10 +64,10 @@ impl RunningPostgres {
         &self,
         from: Option<TableChecksumCursor>,
         deadline: Instant,
-    ) -> Result<TableChecksumPass, EngineError> {
-        let mut sums = TableChecksumPass {
+    ) -> Result<RestoreCheckChecksums, EngineError> {
+        let mut sums = RestoreCheckChecksums {
             is_from_start: from.is_none(),
-            ..TableChecksumPass::default()
+            ..RestoreCheckChecksums::default()
         };
         let from = from.unwrap_or_default();
         let admin = self.admin.connect_somewhere(CommitWaitMode::Local).await;
@@ -114,7 +115,7 @@ impl RunningPostgres {
     /// [`EngineError::Sql`].
     pub async fn compare(
         &self,
-        sums: &TableChecksumPass,
+        sums: &RestoreCheckChecksums,
     ) -> Result<ChecksumComparison, EngineError> {
         let mut answers = Vec::new();
         for parts in sums.parts.chunk_by(|a, b| a.database == b.database) {
@@ -182,7 +183,7 @@ impl ChecksumSession {
         &self,
         from: TableChecksumCursor,
         deadline: Instant,
-        sums: &mut TableChecksumPass,
+        sums: &mut RestoreCheckChecksums,
     ) -> Result<Option<TableChecksumCursor>, EngineError> {
         let tables = self.client.query(TABLES, &[&from.table]).await;
         for row in tables.map_err(failed())? {
@@ -244,7 +245,7 @@ impl ChecksumSession {
         Ok(found.map_err(failed())?.get(0))
     }
 
-    async fn doubt_changed(&self, sums: &mut TableChecksumPass) -> Result<(), EngineError> {
+    async fn doubt_changed(&self, sums: &mut RestoreCheckChecksums) -> Result<(), EngineError> {
         self.run("ROLLBACK").await?;
         let rows = self.client.query(UNCHANGED, &[&sums.seen]).await;
         let unchanged: BTreeSet<String> = rows

@@ -16,14 +16,14 @@ use quorate_engines::{
 };
 
 use crate::backup_stream::hold_log;
+use crate::bundled_preload_libraries::PreloadModulePaths;
 use crate::config::PostgresConfig;
 use crate::conninfo::UpstreamSettings;
 use crate::controldata::ControlData;
 use crate::diverged_wal::files_after_fork;
 use crate::preload_list::preloaded;
-use crate::preload_module_build::PreloadModulePaths;
 use crate::server::PostgresNodeContext;
-use crate::{ADMIN_ROLE, locales, logical_slots};
+use crate::{ADMIN_ROLE, bundled_locales, logical_slots};
 
 /// The locales to try for `initdb`, in order of preference. The first one is ours (`locales`); the others sort by byte. So
 /// members on hosts with different C libraries agree on the order in their indexes.
@@ -137,7 +137,7 @@ impl PostgresTools {
             args.push("--pgdata".into());
             args.push(folder.into());
             let is_ours = locale == LOCALES[0];
-            let before = match is_ours.then(|| locales::before_command(&self.host)) {
+            let before = match is_ours.then(|| bundled_locales::before_command(&self.host)) {
                 None => Vec::new(),
                 Some(Ok(before)) => before,
                 Some(Err(error)) => {
@@ -148,7 +148,7 @@ impl PostgresTools {
             let ran = self.run_as("initdb", "initdb", before, args, &[]).await?;
             if ran.exit == GuardedEngineExit::Ended(0) {
                 return match is_ours {
-                    true => locales::mark(folder, &self.host.account)
+                    true => bundled_locales::mark(folder, &self.host.account)
                         .map_err(EngineError::io(format!("mark {}", folder.display()))),
                     false => Ok(()),
                 };
@@ -419,7 +419,7 @@ impl PostgresTools {
         args: Vec<OsString>,
         upstream: &UpstreamSettings,
     ) -> Result<ToolOutput, EngineError> {
-        let before = locales::before_command_on(&self.host, &self.paths.data())
+        let before = bundled_locales::before_command_on(&self.host, &self.paths.data())
             .map_err(EngineError::io("unpack the locales"))?;
         self.run_as(tool, tool, before, args, &upstream.tls.folders())
             .await

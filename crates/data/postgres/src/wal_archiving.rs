@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use quorate_engines::{
-    EngineError, TimelineId, TimelineWalPosition, TransactionLogByteRange, UnarchivedLogRanges,
+    ArchivedWalPosition, EngineError, TimelineId, TransactionLogByteRange, TransactionLogTail,
     WalPosition, blocking, millis,
 };
 use quorate_integrity::TimelineWalReader;
@@ -46,7 +46,7 @@ impl RunningPostgres {
     ///
     /// # Errors
     /// [`EngineError::Sql`], [`EngineError::Timeout`].
-    pub async fn mark_log(&self) -> Result<(TimelineWalPosition, String), EngineError> {
+    pub async fn mark_log(&self) -> Result<(ArchivedWalPosition, String), EngineError> {
         const PLACE: &str = "SELECT pg_current_wal_insert_lsn()::text, left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)";
         const FLUSHED: &str = "SELECT pg_current_wal_flush_lsn() >= $1::text::pg_lsn";
         let doing = "mark the log";
@@ -64,7 +64,7 @@ impl RunningPostgres {
             doing: doing.to_owned(),
             answer: answer.to_owned(),
         };
-        let place = TimelineWalPosition {
+        let place = ArchivedWalPosition {
             timeline: TimelineId(
                 u32::from_str_radix(&timeline, 16).map_err(|_| unexpected(&timeline))?,
             ),
@@ -84,7 +84,7 @@ impl RunningPostgres {
     }
 
     /// Adds the timeline to a replay position. No function tells that in recovery.
-    fn replayed_place(&self, position: &str) -> Result<TimelineWalPosition, EngineError> {
+    fn replayed_place(&self, position: &str) -> Result<ArchivedWalPosition, EngineError> {
         let folder = self.paths().data().join(LOG_FOLDER);
         let newest = newest_timeline(&folder).map_err(EngineError::io("list the timelines"))?;
         let ancestry = TimelineHistory::parse(&read_history(&folder, newest)?, newest);
@@ -102,10 +102,10 @@ impl RunningPostgres {
     /// [`EngineError::Unexpected`] when `after` is not in the server's timeline history; [`EngineError::LogGap`] if a record is bad.
     pub async fn logged(
         &self,
-        after: TimelineWalPosition,
-        end: TimelineWalPosition,
+        after: ArchivedWalPosition,
+        end: ArchivedWalPosition,
         bytes_max: u64,
-    ) -> Result<UnarchivedLogRanges<TimelineWalPosition>, EngineError> {
+    ) -> Result<TransactionLogTail<ArchivedWalPosition>, EngineError> {
         const SEGMENT: &str = "SELECT pg_size_bytes(current_setting('wal_segment_size'))";
         let doing = "look for the log";
         let rows = ask(&*self.admin().await?, doing, SEGMENT, &[]).await?;
@@ -150,7 +150,7 @@ impl RunningPostgres {
             left_at = Some(after.position.0);
         }
         parts.extend(segments.into_iter().map(|s| part(s.file, s.at, s.bytes)));
-        Ok(UnarchivedLogRanges {
+        Ok(TransactionLogTail {
             parts,
             end,
             left_at,

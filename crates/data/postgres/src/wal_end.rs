@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::{EngineError, TimelineId, TimelineWalPosition, WalPosition};
+use quorate_engines::{ArchivedWalPosition, EngineError, TimelineId, WalPosition};
 use quorate_integrity::{
     DroppedFileWalSearch, FirstBadPage, PageDamageKind, RecoverableLogEnd, TimelineWalReader,
 };
@@ -22,7 +22,7 @@ use crate::wal_segment_ranges::{TimelineHistory, history_file, is_whole_history}
 pub fn wal_end(
     data: &Path,
     control: &ControlData,
-) -> Result<Option<TimelineWalPosition>, EngineError> {
+) -> Result<Option<ArchivedWalPosition>, EngineError> {
     let folder = data.join(LOG_FOLDER);
     let Some(ancestry) = newest_ancestry(&folder, control)? else {
         return Ok(None);
@@ -31,7 +31,7 @@ pub fn wal_end(
     let end = WalReader::new(&folder, ancestry, control.segment_bytes).end(control.checkpoint);
     Ok(end
         .map_err(EngineError::io(format!("read {}", folder.display())))?
-        .map(|position| TimelineWalPosition { timeline, position }))
+        .map(|position| ArchivedWalPosition { timeline, position }))
 }
 
 /// How far replay would get from the record at `start`, with all checksums verified. None for a base backup that has not started

@@ -1,6 +1,6 @@
 //! Maps a WAL range to its segment files, across timelines. Pure.
 
-use quorate_engines::{TimelineId, TimelineWalPosition, WalPosition};
+use quorate_engines::{ArchivedWalPosition, TimelineId, WalPosition};
 
 /// A WAL timeline and its ancestors, oldest first, each with the position where it begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,17 +68,17 @@ impl TimelineHistory {
     }
 
     /// The place of a record that ends at `position`. A follower may know a timeline that it has not reached.
-    pub(crate) fn place_of_end(&self, position: WalPosition) -> TimelineWalPosition {
+    pub(crate) fn place_of_end(&self, position: WalPosition) -> ArchivedWalPosition {
         let reached = self.0.iter().rfind(|(_, begins)| *begins < position);
         let timeline = reached.map_or(TimelineId(1), |(timeline, _)| *timeline);
-        TimelineWalPosition { timeline, position }
+        ArchivedWalPosition { timeline, position }
     }
 
     /// The timeline history without its newest timeline, and the position at which that one forked off its parent.
-    pub(crate) fn parent(mut self) -> Option<(TimelineHistory, TimelineWalPosition)> {
+    pub(crate) fn parent(mut self) -> Option<(TimelineHistory, ArchivedWalPosition)> {
         let (_, position) = self.0.pop()?;
         let (timeline, _) = *self.0.last()?;
-        Some((self, TimelineWalPosition { timeline, position }))
+        Some((self, ArchivedWalPosition { timeline, position }))
     }
 
     /// The timeline whose file holds a WAL segment. A segment with a timeline switch was copied into the newer timeline's file.
@@ -107,10 +107,10 @@ impl TimelineHistory {
     pub(crate) fn parts(
         &self,
         segment_bytes: u64,
-        after: TimelineWalPosition,
+        after: ArchivedWalPosition,
         end: WalPosition,
         bytes_max: u64,
-    ) -> Option<(Vec<WalSegmentByteRange>, TimelineWalPosition)> {
+    ) -> Option<(Vec<WalSegmentByteRange>, ArchivedWalPosition)> {
         let index = self
             .0
             .iter()
@@ -139,7 +139,7 @@ impl TimelineHistory {
             at = until;
         }
         let position = WalPosition(at);
-        Some((parts, TimelineWalPosition { timeline, position }))
+        Some((parts, ArchivedWalPosition { timeline, position }))
     }
 }
 
@@ -149,8 +149,8 @@ mod tests {
 
     const SEGMENT: u64 = 16 << 20;
 
-    fn place(timeline: u32, position: u64) -> TimelineWalPosition {
-        TimelineWalPosition {
+    fn place(timeline: u32, position: u64) -> ArchivedWalPosition {
+        ArchivedWalPosition {
             timeline: TimelineId(timeline),
             position: WalPosition(position),
         }

@@ -8,7 +8,6 @@
 //! - A client is admitted only on a server's answer to a question that was asked after the client came.
 
 mod buffered_connection;
-mod client_login_verification;
 mod client_registry;
 mod config;
 mod field_cursor;
@@ -19,6 +18,7 @@ mod pool;
 mod postgres;
 mod proxy;
 mod proxy_state;
+mod server_login_check;
 mod session_error;
 
 pub use config::{EndpointRole, PoolTargetServers, ProxyConfig, WireProtocol};

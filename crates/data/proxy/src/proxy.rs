@@ -48,7 +48,9 @@ impl WireProtocol {
             WireProtocol::Postgres => {
                 Arc::new(ProxyState::<crate::postgres::PostgresConnection>::new(host))
             }
-            WireProtocol::Mysql => Arc::new(ProxyState::<crate::mysql::MysqlConnection>::new(host)),
+            WireProtocol::Mysql => {
+                Arc::new(ProxyState::<crate::mysql::MysqlServerConnection>::new(host))
+            }
         }
     }
 

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 use crate::buffered_connection::BufferedConnection;
-use crate::client_login_verification::{ServerLoginCoalescer, ServerLoginOutcome};
 use crate::client_registry::{ClientRegistry, ConnectedClient};
 use crate::config::{EndpointRole, ProxyConfig};
 use crate::host_services::{ClientAuthMethod, HostServices, UserCredentials};
-use crate::pool::{ConnectionLease, Pool, PoolKey, PooledConnection, ServerDrainStatus};
+use crate::pool::{ConnectionLease, Pool, PoolKey, PooledConnection, PooledServerAvailability};
+use crate::server_login_check::{ServerLoginCoalescer, ServerLoginOutcome};
 use crate::session_error::{Result, SessionError};
 
 /// Timeout for a client's login, and for the proxy's own at a server.
@@ -204,10 +204,10 @@ impl<S: ProtocolServerConnection> ProxyState<S> {
                 let mut server = lease.server.clone();
                 tokio::select! {
                     attempt = Box::pin(self.fill(pool, &mut lease, &mut first_refusal)) => attempt?,
-                    () = server.falls_to(ServerDrainStatus::Retiring) => {}
+                    () = server.falls_to(PooledServerAvailability::Retiring) => {}
                 }
             }
-            if lease.is_connected() && lease.server.standing() == ServerDrainStatus::Target {
+            if lease.is_connected() && lease.server.standing() == PooledServerAvailability::Target {
                 return Ok(lease);
             }
             if began.elapsed() >= limit {

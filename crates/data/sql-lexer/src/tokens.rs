@@ -47,7 +47,7 @@ pub struct SqlTokenIterator<'a> {
 }
 
 /// A token's class, its length, and the lengths of its opening and closing quotes.
-type TokenKindAndLengths = (TokenKind, usize, usize, usize);
+type ScannedTokenExtent = (TokenKind, usize, usize, usize);
 
 fn is_word_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..)
@@ -90,7 +90,7 @@ impl<'a> SqlTokenIterator<'a> {
     }
 
     /// `open` is the length of the opening quote with its prefix.
-    fn quoted(&self, kind: TokenKind, open: usize, has_escapes: bool) -> TokenKindAndLengths {
+    fn quoted(&self, kind: TokenKind, open: usize, has_escapes: bool) -> ScannedTokenExtent {
         let is_ambiguous = self.hides_strings && kind == TokenKind::String;
         let quote = self.rest[open - 1];
         let mut at = open;
@@ -107,7 +107,7 @@ impl<'a> SqlTokenIterator<'a> {
         (kind, self.rest.len(), open, 0)
     }
 
-    fn dollar_quoted(&self) -> Option<TokenKindAndLengths> {
+    fn dollar_quoted(&self) -> Option<ScannedTokenExtent> {
         let open = self.end_of(1, |byte| byte != b'$' && is_word_byte(byte)) + 1;
         let (tag, after) = self.rest.split_at_checked(open)?;
         if !tag.ends_with(b"$") || tag[1].is_ascii_digit() {
@@ -131,7 +131,7 @@ impl<'a> SqlTokenIterator<'a> {
         at
     }
 
-    fn extent(&mut self) -> Option<TokenKindAndLengths> {
+    fn extent(&mut self) -> Option<ScannedTokenExtent> {
         let (kind, length) = match (self.rest, self.is_mysql) {
             ([], _) => return None,
             ([..=b' ', ..], _) => (TokenKind::Blank, self.end_of(0, |byte| byte <= b' ')),

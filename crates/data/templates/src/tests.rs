@@ -6,7 +6,7 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::types::{ResourceLifecycleDefinition, StackResourceIdentifiers};
+use crate::types::{ResourceApiIdentifiers, ResourceLifecycleDefinition};
 use crate::*;
 
 const HEAD: &str = "
@@ -131,7 +131,7 @@ fn walk(
     let mut requests = Vec::new();
     for _ in 0..200 {
         let Some(step) = own.next_step(
-            &StackResourceIdentifiers::default(),
+            &ResourceApiIdentifiers::default(),
             &applied,
             wanted,
             is_final,
@@ -211,7 +211,7 @@ fn the_steps_of_every_type_end_whatever_its_properties() {
                 continue;
             };
             let created = own
-                .creation(&StackResourceIdentifiers::default(), &old)
+                .creation(&ResourceApiIdentifiers::default(), &old)
                 .applied;
             updates += usize::from(
                 walk(own, created, &old, true)

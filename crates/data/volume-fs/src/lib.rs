@@ -37,12 +37,12 @@ mod write_batch;
 
 pub use error::FsError;
 pub use filesystem::{
-    AttributeChanges, FallocateMode, FileOwner, FileSystem, FsUsageStats, ListedDirEntry,
+    AttributeChanges, FallocateMode, FileSystem, FsUsageStats, ListedDirEntry, NewFileOwner,
     RenameMode, SeekTarget,
 };
 pub use inode::{FileAttributes, Ino};
 pub use overlay::CopyOnWriteOverlay;
 pub use overlay_pages::OverlayWriteSequence;
 pub use reader_files::{
-    FileSharingRules, ReaderFileSystem, RedundantWriteRule, SnapshotSwitchError,
+    FileSharingRules, ReaderFileSystem, ReaderWriteRedundancyRule, SnapshotSwitchError,
 };

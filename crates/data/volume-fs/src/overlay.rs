@@ -27,14 +27,14 @@ pub struct CopyOnWriteOverlay {
     page_bytes: usize,
     pages_max: u64,
     bytes_used: Arc<AtomicU64>,
-    layers: RwLock<OverlayLayers>,
+    layers: RwLock<OverlayPageLayers>,
 }
 
-pub(crate) struct OverlayLayers {
+pub(crate) struct OverlayPageLayers {
     pub(crate) own: OverlayPages,
     pub(crate) bases: Vec<OverlayBaseLayer>,
     /// The location of the database's checkpoint pointer. Set once the reader instance has been promoted, and writes to the volume.
-    pub(crate) checkpoint: Option<EngineCheckpointLocation>,
+    pub(crate) checkpoint: Option<ProtectedCheckpointBytes>,
 }
 
 pub(crate) struct OverlayBaseLayer {
@@ -44,7 +44,7 @@ pub(crate) struct OverlayBaseLayer {
 
 /// The location of the engine's checkpoint pointer. These bytes must not change until all of the reader's local pages are in the
 /// volume.
-pub(crate) struct EngineCheckpointLocation {
+pub(crate) struct ProtectedCheckpointBytes {
     pub(crate) page: PageId,
     pub(crate) bytes: Range<usize>,
 }
@@ -75,7 +75,7 @@ impl CopyOnWriteOverlay {
             bytes_used: own.bytes_used.clone(),
             page_bytes: base.page_bytes(),
             pages_max: base.pages_max(),
-            layers: RwLock::new(OverlayLayers {
+            layers: RwLock::new(OverlayPageLayers {
                 own,
                 bases: vec![OverlayBaseLayer::whole(base)],
                 checkpoint: None,
@@ -89,11 +89,11 @@ impl CopyOnWriteOverlay {
         self.bytes_used.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn layers(&self) -> RwLockReadGuard<'_, OverlayLayers> {
+    pub(crate) fn layers(&self) -> RwLockReadGuard<'_, OverlayPageLayers> {
         self.layers.read().expect("no write panics half done")
     }
 
-    pub(crate) fn layers_mut(&self) -> RwLockWriteGuard<'_, OverlayLayers> {
+    pub(crate) fn layers_mut(&self) -> RwLockWriteGuard<'_, OverlayPageLayers> {
         self.layers.write().expect("no write panics half done")
     }
 
@@ -107,7 +107,7 @@ impl CopyOnWriteOverlay {
     }
 }
 
-impl OverlayLayers {
+impl OverlayPageLayers {
     /// The index of the overlay's read-only base layer that has a page, and the page's number in that layer.
     fn locate(&self, page: PageId) -> Option<(usize, PageId)> {
         let mut bases = self.bases.iter().enumerate();
@@ -161,7 +161,7 @@ impl OverlayLayers {
     }
 
     fn moves_checkpoint(&self, writes: &[PageWrite]) -> Result<bool, PageIoError> {
-        let Some(EngineCheckpointLocation { page, bytes }) = &self.checkpoint else {
+        let Some(ProtectedCheckpointBytes { page, bytes }) = &self.checkpoint else {
             return Ok(false);
         };
         for write in writes.iter().filter(|write| write.page == *page) {

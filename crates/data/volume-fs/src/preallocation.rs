@@ -34,7 +34,7 @@ mod tests {
 
     use super::*;
     use crate::testing::InMemoryVolume;
-    use crate::{FallocateMode, FileOwner, FileSystem, Ino};
+    use crate::{FallocateMode, FileSystem, Ino, NewFileOwner};
 
     const PAGE_BYTES: u64 = 8_192;
     const SIDE_BY_SIDE: u64 = 8;
@@ -69,7 +69,7 @@ mod tests {
         for round in 0..gib / SIDE_BY_SIDE {
             let make = |table| {
                 let name = format!("{table}.{round}");
-                let owner = FileOwner { uid: 0, gid: 0 };
+                let owner = NewFileOwner { uid: 0, gid: 0 };
                 files
                     .make(Ino::ROOT, name.as_bytes(), 0o100_600, 0, owner)
                     .unwrap()

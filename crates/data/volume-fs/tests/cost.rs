@@ -7,9 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_volume::{ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent};
 use quorate_volume_fs::testing::InMemoryVolume;
-use quorate_volume_fs::{FallocateMode, FileOwner, FileSystem, Ino, RenameMode};
+use quorate_volume_fs::{FallocateMode, FileSystem, Ino, NewFileOwner, RenameMode};
 
-const OWNER: FileOwner = FileOwner { uid: 0, gid: 0 };
+const OWNER: NewFileOwner = NewFileOwner { uid: 0, gid: 0 };
 
 struct WriteCostFixture {
     pages: Arc<InMemoryVolume>,

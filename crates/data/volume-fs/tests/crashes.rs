@@ -13,7 +13,7 @@ use model::{FileSystemModel, ModelInode, ModelInodeId, ROOT};
 use quorate_volume::PageDevice;
 use quorate_volume_fs::testing::InMemoryVolume;
 use quorate_volume_fs::{
-    AttributeChanges, FallocateMode, FileOwner, FileSystem, FsError, Ino, RenameMode,
+    AttributeChanges, FallocateMode, FileSystem, FsError, Ino, NewFileOwner, RenameMode,
 };
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -21,7 +21,7 @@ use rand_chacha::ChaCha8Rng;
 
 const OPERATIONS: usize = 250;
 const INCARNATIONS: usize = 4;
-const OWNER: FileOwner = FileOwner { uid: 0, gid: 0 };
+const OWNER: NewFileOwner = NewFileOwner { uid: 0, gid: 0 };
 /// Large files make truncations that free their pages in several write batches.
 const SIZE_MAX: u64 = 3_000_000;
 

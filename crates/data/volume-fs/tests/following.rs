@@ -9,8 +9,8 @@ use bytes::Bytes;
 use quorate_volume::{PageDevice, PageIoError};
 use quorate_volume_fs::testing::InMemoryVolume;
 use quorate_volume_fs::{
-    AttributeChanges, CopyOnWriteOverlay, FileOwner, FileSharingRules, FileSystem, Ino,
-    ReaderFileSystem, RedundantWriteRule, SnapshotSwitchError,
+    AttributeChanges, CopyOnWriteOverlay, FileSharingRules, FileSystem, Ino, NewFileOwner,
+    ReaderFileSystem, ReaderWriteRedundancyRule, SnapshotSwitchError,
 };
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -18,9 +18,9 @@ use rand_chacha::ChaCha8Rng;
 const PAGE: usize = 4096;
 const SHARING: FileSharingRules = FileSharingRules {
     kind_of: |path| match path {
-        "log" | "log2" => Some(RedundantWriteRule::Log),
-        "table" | "index" => Some(RedundantWriteRule::Versioned),
-        "map" => Some(RedundantWriteRule::Plain),
+        "log" | "log2" => Some(ReaderWriteRedundancyRule::Log),
+        "table" | "index" => Some(ReaderWriteRedundancyRule::Versioned),
+        "map" => Some(ReaderWriteRedundancyRule::Plain),
         _ => None,
     },
     version_of: |page| Some(u64::from(page[0])).filter(|version| *version > 0),
@@ -84,7 +84,7 @@ fn file(files: &FileSystem, name: &str) -> Ino {
                 name.as_bytes(),
                 0o600,
                 0,
-                FileOwner { uid: 1, gid: 1 },
+                NewFileOwner { uid: 1, gid: 1 },
             )
             .unwrap();
         files.forget(made.ino, 1);

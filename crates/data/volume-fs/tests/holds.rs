@@ -13,10 +13,10 @@ use bytes::Bytes;
 use mounting::{TestMount, can_mount};
 use quorate_volume::{ConsistencyPointFlag, PageDevice};
 use quorate_volume_fs::testing::InMemoryVolume;
-use quorate_volume_fs::{FileOwner, FileSystem, Ino};
+use quorate_volume_fs::{FileSystem, Ino, NewFileOwner};
 
 const PAGE: u64 = 8192;
-const OWNER: FileOwner = FileOwner { uid: 0, gid: 0 };
+const OWNER: NewFileOwner = NewFileOwner { uid: 0, gid: 0 };
 
 struct SplitWriteFixture {
     pages: Arc<InMemoryVolume>,

@@ -7,22 +7,22 @@ use std::collections::BTreeMap;
 
 use tokio::task::JoinSet;
 
-use crate::durable_lsn_finder::{CALL_TIMEOUT, DurableLsnFinder, MORE_ANSWERS};
+use crate::durable_lsn_query::{CALL_TIMEOUT, MORE_ANSWERS, ReadViewLsnPoller};
 use crate::protocol::{
-    GroupIndex, Lsn, QuorumDurablePoint, READ_QUORUM, SealedSegmentReport, find,
+    GroupIndex, Lsn, READ_QUORUM, SealedSegmentReport, SurveyedVolumeDurableState, find,
 };
 use crate::segment_rpc::{SURVEY, SealResponse, SegmentReportRequest};
 
 /// Each protection group's reports of records and state, from the segments in its current set of copies.
 type GroupReports = BTreeMap<GroupIndex, Vec<SealedSegmentReport>>;
 
-impl DurableLsnFinder {
+impl ReadViewLsnPoller {
     /// Determines the log's state from a read quorum of each group. It includes all acknowledged writes, and possibly more. None
     /// without a quorum, or if the durable LSN advanced meanwhile.
     ///
     /// The segments are queried twice, because the highest VDL that they report must have been durable before the queries (see
     /// [`find`]).
-    pub(crate) async fn survey(&self) -> Option<QuorumDurablePoint> {
+    pub(crate) async fn survey(&self) -> Option<SurveyedVolumeDurableState> {
         let known = highest_vdl(&self.ask().await?);
         let answers = self.ask().await?;
         if highest_vdl(&answers) > known {

@@ -11,8 +11,8 @@ use quorate_base::NodeId;
 use quorate_region::transport::RpcClient;
 
 use crate::page_device::PageIoError;
-use crate::protocol::{GroupIndex, GroupSizes, Lsn, PageId, SegmentId};
-use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
+use crate::protocol::{GroupIndex, Lsn, PageId, ProtectionGroupPageCounts, SegmentId};
+use crate::segment_layout::{SegmentNodeAddress, VolumeSegmentLayout};
 use crate::segment_rpc::{PageReadRequest, PageReadResponse, READ};
 
 /// How long a segment may take before a second one is asked as well.
@@ -43,7 +43,7 @@ pub(crate) struct PageReadLsns {
 /// The client that reads an Aurora volume's pages from its segments.
 pub(crate) struct HedgedPageReader {
     pub(crate) caller: Arc<RpcClient>,
-    layout: RwLock<VolumeLayout>,
+    layout: RwLock<VolumeSegmentLayout>,
     own: NodeId,
     /// Copies that failed to answer a read, each with the time until which reads prefer other copies.
     avoided: Mutex<BTreeMap<(GroupIndex, u32), Instant>>,
@@ -53,7 +53,7 @@ impl HedgedPageReader {
     /// `own` is the node that reads: segments on it, then in its zone, are asked first.
     pub(crate) fn new(
         caller: Arc<RpcClient>,
-        layout: VolumeLayout,
+        layout: VolumeSegmentLayout,
         own: NodeId,
     ) -> HedgedPageReader {
         HedgedPageReader {
@@ -64,11 +64,11 @@ impl HedgedPageReader {
         }
     }
 
-    pub(crate) fn set_layout(&self, layout: VolumeLayout) {
+    pub(crate) fn set_layout(&self, layout: VolumeSegmentLayout) {
         *self.layout.write().expect("no holder panics") = layout;
     }
 
-    pub(crate) fn layout(&self) -> VolumeLayout {
+    pub(crate) fn layout(&self) -> VolumeSegmentLayout {
         self.layout.read().expect("no holder panics").clone()
     }
 
@@ -76,7 +76,7 @@ impl HedgedPageReader {
         self.layout.read().expect("no holder panics").page_bytes as usize
     }
 
-    pub(crate) fn sizes(&self) -> GroupSizes {
+    pub(crate) fn sizes(&self) -> ProtectionGroupPageCounts {
         self.layout.read().expect("no holder panics").sizes()
     }
 

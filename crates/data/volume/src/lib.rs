@@ -5,7 +5,7 @@
 //!
 //! Must not know PostgreSQL, MariaDB, or what a file is.
 
-mod durable_lsn_finder;
+mod durable_lsn_query;
 mod durable_state_survey;
 mod hedged_reads;
 mod host;
@@ -17,19 +17,19 @@ pub mod protocol;
 mod read_ahead;
 mod read_view;
 pub mod redo_backup;
-mod segment_placement;
+mod segment_layout;
 mod segment_rpc;
 pub mod store;
 mod writer;
 
-pub use host::{CloneOrigin, SegmentHost, SegmentHostError, SegmentInitMode};
+pub use host::{SegmentCloneSource, SegmentHost, SegmentHostOpenError, SegmentInitMode};
 pub use page_device::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
 pub use read_view::VolumeReadView;
-pub use segment_placement::{
-    FORMAT_2, ProtectionGroupSegments, SegmentNodeAddress, VOLUME_FORMAT, VolumeLayout,
+pub use segment_layout::{
+    FORMAT_2, ProtectionGroupSegments, SegmentNodeAddress, VOLUME_FORMAT, VolumeSegmentLayout,
 };
-pub use segment_rpc::{PageIdBatch, SegmentRpcError, SegmentStatus};
+pub use segment_rpc::{PageIdListingResponse, SegmentRpcError, SegmentStatus};
 pub use writer::{
-    SegmentCopyStatus, VolumeOpenError, VolumeOpenOptions, VolumeStatus, WritableVolume,
-    WriterGroupStatus,
+    VolumeOpenError, VolumeOpenOptions, VolumeStatus, WritableVolume, WriterGroupStatus,
+    WriterSegmentStatus,
 };

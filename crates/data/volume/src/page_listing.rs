@@ -8,7 +8,8 @@ use crate::hedged_reads::{HedgedPageReader, PageReadLsns};
 use crate::page_device::PageIoError;
 use crate::protocol::{GroupIndex, Lsn, PageId};
 use crate::segment_rpc::{
-    ChangedPagesResponse, LIST, LIST_CHANGES, PageIdBatch, PageListRequest, PageListResponse,
+    ChangedPagesResponse, LIST, LIST_CHANGES, PageIdListingResponse, PageListRequest,
+    PageListResponse,
 };
 
 /// Longest wait for one segment's answer.
@@ -25,7 +26,7 @@ impl HedgedPageReader {
         group: GroupIndex,
         from: PageId,
         point: PageReadLsns,
-    ) -> Result<PageIdBatch, PageIoError> {
+    ) -> Result<PageIdListingResponse, PageIoError> {
         let begun = Instant::now();
         let mut why = String::from("no segment answers with the list of pages");
         while begun.elapsed() < GIVE_UP_AFTER {
@@ -59,7 +60,7 @@ impl HedgedPageReader {
         from: PageId,
         since: Lsn,
         at: Lsn,
-    ) -> Result<(PageIdBatch, Vec<(PageId, u64)>), PageIoError> {
+    ) -> Result<(PageIdListingResponse, Vec<(PageId, u64)>), PageIoError> {
         let mut why = String::from("the group has no segments");
         for (segment, place) in self.in_order(group, &|_| true) {
             let question = (PageListRequest { segment, from, at }, since);

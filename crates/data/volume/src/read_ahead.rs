@@ -15,7 +15,7 @@ use std::sync::{Condvar, Mutex, MutexGuard};
 use bytes::Bytes;
 
 use crate::page_cache::WriterPageCache;
-use crate::protocol::{GroupSizes, PageId};
+use crate::protocol::{PageId, ProtectionGroupPageCounts};
 
 /// Pages in one read-ahead chunk. It matches the contiguous runs that growing files get.
 const CHUNK_PAGES: u64 = 64;
@@ -48,13 +48,13 @@ pub(crate) struct PageCacheLookupResult<'a> {
     pub(crate) others: Vec<PageId>,
     /// A guard that marks the read-ahead chunk as being fetched. Drop it once the pages in `others` are cached, to wake the waiting
     /// readers.
-    _under_way: Option<ChunkFetchGuard<'a>>,
+    _under_way: Option<ReadAheadFetchGuard<'a>>,
 }
 
 /// A reader's action after a cache miss.
 enum ReadAheadMissAction<'a> {
     /// Prefetch the missing page's whole chunk, and drop this guard once its pages are cached.
-    Ahead(ChunkFetchGuard<'a>),
+    Ahead(ReadAheadFetchGuard<'a>),
     /// Fetch only the pages that missed the cache, without read-ahead.
     Alone,
     /// Check the cache again: another reader has fetched the chunk meanwhile.
@@ -62,7 +62,7 @@ enum ReadAheadMissAction<'a> {
 }
 
 /// A guard that marks a read-ahead chunk of pages as being fetched.
-struct ChunkFetchGuard<'a> {
+struct ReadAheadFetchGuard<'a> {
     of: &'a ReadAhead,
     chunk: u64,
 }
@@ -85,7 +85,7 @@ impl ReadAhead {
     pub(crate) fn poll(
         &self,
         pages: &[PageId],
-        sizes: GroupSizes,
+        sizes: ProtectionGroupPageCounts,
         memory: impl Fn(&mut dyn FnMut(&mut WriterPageCache)),
     ) -> PageCacheLookupResult<'_> {
         let mut found = vec![None; pages.len()];
@@ -139,7 +139,7 @@ impl ReadAhead {
 
     /// The page range of the read-ahead chunk that contains `page`. It ends with the protection group, as an RPC reads only one
     /// group.
-    fn chunk(page: PageId, sizes: GroupSizes) -> Range<u64> {
+    fn chunk(page: PageId, sizes: ProtectionGroupPageCounts) -> Range<u64> {
         let first = page.0 - page.0 % CHUNK_PAGES;
         let group = sizes.pages_of(sizes.group_of(page));
         first.max(group.start)..(first + CHUNK_PAGES).min(group.end)
@@ -165,7 +165,7 @@ impl ReadAhead {
         }
         state.credit -= others;
         state.under_way.insert(chunk);
-        ReadAheadMissAction::Ahead(ChunkFetchGuard { of: self, chunk })
+        ReadAheadMissAction::Ahead(ReadAheadFetchGuard { of: self, chunk })
     }
 
     /// Earns read-ahead credit for this many prefetched pages that were then requested.
@@ -186,7 +186,7 @@ impl ReadAheadState {
     }
 }
 
-impl Drop for ChunkFetchGuard<'_> {
+impl Drop for ReadAheadFetchGuard<'_> {
     fn drop(&mut self) {
         self.of.lock().under_way.remove(&self.chunk);
         self.of.over.notify_all();
@@ -238,12 +238,15 @@ mod tests {
     #[test]
     fn a_chunk_ends_with_its_group() {
         assert_eq!(
-            ReadAhead::chunk(PageId(70), GroupSizes::even(1 << 20)),
+            ReadAhead::chunk(PageId(70), ProtectionGroupPageCounts::even(1 << 20)),
             64..128
         );
-        assert_eq!(ReadAhead::chunk(PageId(99), GroupSizes::even(100)), 64..100);
         assert_eq!(
-            ReadAhead::chunk(PageId(101), GroupSizes::even(100)),
+            ReadAhead::chunk(PageId(99), ProtectionGroupPageCounts::even(100)),
+            64..100
+        );
+        assert_eq!(
+            ReadAhead::chunk(PageId(101), ProtectionGroupPageCounts::even(100)),
             100..128
         );
     }

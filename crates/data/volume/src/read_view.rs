@@ -15,15 +15,15 @@ use tokio::time::Instant;
 use quorate_base::NodeId;
 use quorate_region::transport::RpcClient;
 
-use crate::durable_lsn_finder::DurableLsnFinder;
+use crate::durable_lsn_query::ReadViewLsnPoller;
 use crate::hedged_reads::{HedgedPageReader, PAGES_MAX, PageReadLsns};
 use crate::image::PageIdRanges;
 use crate::page_cache::WriterPageCache;
 use crate::page_device::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite};
 use crate::protocol::{AnnouncedDurablePoint, GroupIndex, Lsn, PageId};
 use crate::read_ahead::ReadAhead;
-use crate::segment_placement::VolumeLayout;
-use crate::segment_rpc::{PageIdBatch, PinnedDataKind};
+use crate::segment_layout::VolumeSegmentLayout;
+use crate::segment_rpc::{PageIdListingResponse, PinRetentionScope};
 
 /// Backoff between attempts to find a durable LSN at which to read the volume.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
@@ -38,7 +38,7 @@ pub struct VolumeReadView {
     runtime: Handle,
     at: Lsn,
     tails: BTreeMap<GroupIndex, Lsn>,
-    finder: Arc<DurableLsnFinder>,
+    finder: Arc<ReadViewLsnPoller>,
     renewing: AbortHandle,
     /// The read-ahead cache for page-by-page reads; none if pages are read in bulk.
     memory: Option<ReadAheadCache>,
@@ -60,11 +60,11 @@ impl VolumeReadView {
     /// When some protection group's segments do not answer.
     pub async fn open(
         caller: Arc<RpcClient>,
-        layout: VolumeLayout,
+        layout: VolumeSegmentLayout,
         own: NodeId,
         id: u64,
     ) -> Result<VolumeReadView, PageIoError> {
-        let finder = DurableLsnFinder::new(caller, layout, id);
+        let finder = ReadViewLsnPoller::new(caller, layout, id);
         let mut found = None;
         for _ in 0..TRIES_MAX {
             found = finder.find().await;
@@ -87,12 +87,12 @@ impl VolumeReadView {
     /// When a read quorum of each group does not report the acknowledged writes as durable within `within`.
     pub async fn open_acknowledged(
         caller: Arc<RpcClient>,
-        layout: VolumeLayout,
+        layout: VolumeSegmentLayout,
         own: NodeId,
         id: u64,
         within: Duration,
     ) -> Result<VolumeReadView, PageIoError> {
-        let finder = DurableLsnFinder::new(caller, layout, id);
+        let finder = ReadViewLsnPoller::new(caller, layout, id);
         let deadline = Instant::now() + within;
         let mut bound: Option<Lsn> = None;
         loop {
@@ -123,12 +123,12 @@ impl VolumeReadView {
     /// When three segments of each group do not answer within `within`.
     pub async fn open_surviving(
         caller: Arc<RpcClient>,
-        layout: VolumeLayout,
+        layout: VolumeSegmentLayout,
         own: NodeId,
         id: u64,
         within: Duration,
     ) -> Result<VolumeReadView, PageIoError> {
-        let finder = DurableLsnFinder::new(caller, layout, id);
+        let finder = ReadViewLsnPoller::new(caller, layout, id);
         let deadline = Instant::now() + within;
         loop {
             if let Some(found) = finder.survey().await {
@@ -144,7 +144,7 @@ impl VolumeReadView {
     }
 
     fn start(
-        finder: DurableLsnFinder,
+        finder: ReadViewLsnPoller,
         own: NodeId,
         at: Lsn,
         tails: BTreeMap<GroupIndex, Lsn>,
@@ -207,7 +207,7 @@ impl VolumeReadView {
         let places = self.finder.layout.groups.values();
         let places = places.flat_map(|group| group.places.values().cloned());
         self.finder
-            .hold_and_keep(Some(self.at), PinnedDataKind::Records, &places.collect())
+            .hold_and_keep(Some(self.at), PinRetentionScope::Records, &places.collect())
             .await;
     }
 
@@ -226,9 +226,13 @@ impl VolumeReadView {
     ///
     /// # Errors
     /// When no segment of the group answers.
-    pub fn list(&self, group: GroupIndex, from: PageId) -> Result<PageIdBatch, PageIoError> {
+    pub fn list(
+        &self,
+        group: GroupIndex,
+        from: PageId,
+    ) -> Result<PageIdListingResponse, PageIoError> {
         let Some(need) = self.tails.get(&group).copied() else {
-            return Ok(PageIdBatch {
+            return Ok(PageIdListingResponse {
                 runs: Vec::new(),
                 next: None,
             });
@@ -265,7 +269,7 @@ impl VolumeReadView {
     }
 
     /// Updates the placement of the volume's segments, after some were replaced.
-    pub fn set_layout(&self, layout: VolumeLayout) {
+    pub fn set_layout(&self, layout: VolumeSegmentLayout) {
         self.reading.set_layout(layout);
     }
 

@@ -107,7 +107,7 @@ pub(crate) struct PageListRequest {
 
 /// One batch of a segment's page ids, ascending.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PageIdBatch {
+pub struct PageIdListingResponse {
     /// Contiguous page ranges, each as its first page and its length.
     pub runs: Vec<(PageId, u64)>,
     /// The page at which the listing resumes; none at the end.
@@ -115,10 +115,11 @@ pub struct PageIdBatch {
 }
 
 /// The response to a request to list a segment's page ids.
-pub(crate) type PageListResponse = Result<PageIdBatch, SegmentRpcError>;
+pub(crate) type PageListResponse = Result<PageIdListingResponse, SegmentRpcError>;
 
 /// A response that lists a segment's pages, and the ranges among them that may have changed.
-pub(crate) type ChangedPagesResponse = Result<(PageIdBatch, Vec<(PageId, u64)>), SegmentRpcError>;
+pub(crate) type ChangedPagesResponse =
+    Result<(PageIdListingResponse, Vec<(PageId, u64)>), SegmentRpcError>;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct RecordPullRequest {
@@ -163,7 +164,7 @@ pub(crate) type PageCopyResponse = Result<CopiedPages, SegmentRpcError>;
 
 /// The data that segments retain while a reader pins an LSN.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum PinnedDataKind {
+pub(crate) enum PinRetentionScope {
     /// Retains the page versions as of the pinned LSN.
     Pages,
     /// Segments retain the page versions at the pinned LSN. They also retain the log records above it, and do not coalesce those
@@ -179,7 +180,7 @@ pub(crate) struct PinLsnRequest {
     /// The LSN whose page versions must be retained; none releases them.
     pub(crate) at: Option<Lsn>,
     /// Whether only page versions are retained, or later log records too.
-    pub(crate) keeps: PinnedDataKind,
+    pub(crate) keeps: PinRetentionScope,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

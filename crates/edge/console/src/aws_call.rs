@@ -15,7 +15,7 @@ use crate::error::ConsoleRequestRejection;
 /// The services that the console offers.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum OfferedService {
+enum CallableAwsService {
     Rds,
     ElastiCache,
     DynamoDb,
@@ -36,7 +36,7 @@ enum OfferedService {
 #[serde(deny_unknown_fields)]
 pub(crate) struct AwsCall {
     region: RegionName,
-    service: OfferedService,
+    service: CallableAwsService,
     action: String,
     parameters: Value,
 }
@@ -44,17 +44,17 @@ pub(crate) struct AwsCall {
 impl AwsCall {
     pub(crate) fn signing_name(&self) -> &'static str {
         match self.service {
-            OfferedService::Rds => "rds",
-            OfferedService::ElastiCache => "elasticache",
-            OfferedService::DynamoDb => "dynamodb",
-            OfferedService::CloudTrail => "cloudtrail",
-            OfferedService::CloudWatch => "monitoring",
-            OfferedService::Iam => "iam",
-            OfferedService::Pi => "pi",
-            OfferedService::PiSessions => "pi-sessions",
-            OfferedService::RdsData => "rds-data",
-            OfferedService::Sql => "sql",
-            OfferedService::SecretsManager => "secretsmanager",
+            CallableAwsService::Rds => "rds",
+            CallableAwsService::ElastiCache => "elasticache",
+            CallableAwsService::DynamoDb => "dynamodb",
+            CallableAwsService::CloudTrail => "cloudtrail",
+            CallableAwsService::CloudWatch => "monitoring",
+            CallableAwsService::Iam => "iam",
+            CallableAwsService::Pi => "pi",
+            CallableAwsService::PiSessions => "pi-sessions",
+            CallableAwsService::RdsData => "rds-data",
+            CallableAwsService::Sql => "sql",
+            CallableAwsService::SecretsManager => "secretsmanager",
         }
     }
 
@@ -84,17 +84,17 @@ impl AwsCall {
             ))
         };
         let (content_type, body) = match self.service {
-            OfferedService::Rds => self.form("2014-10-31")?,
-            OfferedService::ElastiCache => self.form("2015-02-02")?,
-            OfferedService::Iam => self.form("2010-05-08")?,
-            OfferedService::DynamoDb => json("DynamoDB_20120810")?,
-            OfferedService::CloudTrail => json("CloudTrail_20131101")?,
-            OfferedService::CloudWatch => json("GraniteServiceVersion20100801")?,
-            OfferedService::Pi | OfferedService::PiSessions => {
+            CallableAwsService::Rds => self.form("2014-10-31")?,
+            CallableAwsService::ElastiCache => self.form("2015-02-02")?,
+            CallableAwsService::Iam => self.form("2010-05-08")?,
+            CallableAwsService::DynamoDb => json("DynamoDB_20120810")?,
+            CallableAwsService::CloudTrail => json("CloudTrail_20131101")?,
+            CallableAwsService::CloudWatch => json("GraniteServiceVersion20100801")?,
+            CallableAwsService::Pi | CallableAwsService::PiSessions => {
                 json("PerformanceInsightsv20180227")?
             }
-            OfferedService::SecretsManager => json("secretsmanager")?,
-            OfferedService::RdsData | OfferedService::Sql => {
+            CallableAwsService::SecretsManager => json("secretsmanager")?,
+            CallableAwsService::RdsData | CallableAwsService::Sql => {
                 target += self.action.trim_end_matches("Statement");
                 ("application/json", self.parameters.to_string())
             }

@@ -33,7 +33,7 @@ pub trait ConsoleBackend: Send + Sync {
     /// Runs one of the tools of `quorate copies` and `quorate scrub`, and returns its rows or sentences.
     fn copies(
         &self,
-        request: ResourceCopiesRequest,
+        request: CopyRepairToolRequest,
     ) -> BoxedFuture<'_, Result<serde_json::Value, String>>;
 
     /// Changes a security group, as `quorate security-group` does.
@@ -97,7 +97,7 @@ pub struct SecurityGroupChangeRequest {
 /// A request about the copies of one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ResourceCopiesRequest {
+pub struct CopyRepairToolRequest {
     /// The resource's region.
     pub region: RegionName,
     /// `KIND/NAME`, as on the command line.

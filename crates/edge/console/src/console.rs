@@ -23,7 +23,7 @@ use quorate_wire::service::AwsService;
 use crate::assets;
 use crate::aws_call::AwsCall;
 use crate::backend::{
-    ConsoleBackend, FaultOrDrillAction, MemberRepairOperation, ResourceCopiesRequest,
+    ConsoleBackend, CopyRepairToolRequest, FaultOrDrillAction, MemberRepairOperation,
     SecurityGroupChangeRequest,
 };
 use crate::error::ConsoleRequestRejection;
@@ -302,7 +302,7 @@ impl Console {
     async fn use_copy_tool(
         &self,
         visit: &BrowserRequestInfo,
-        request: ResourceCopiesRequest,
+        request: CopyRepairToolRequest,
     ) -> Result<Response<Bytes>, ConsoleRequestRejection> {
         match request.tool {
             MemberRepairOperation::List => {

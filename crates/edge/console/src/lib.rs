@@ -15,8 +15,8 @@ mod sessions;
 mod tickets;
 
 pub use backend::{
-    ConsoleBackend, FaultOrDrillAction, LogTail, MemberRepairOperation, NodeFaultOperation,
-    ResourceCopiesRequest, SecurityGroupChangeRequest,
+    ConsoleBackend, CopyRepairToolRequest, FaultOrDrillAction, LogTail, MemberRepairOperation,
+    NodeFaultOperation, SecurityGroupChangeRequest,
 };
 pub use console::{Console, ConsoleConfig};
 pub use live_state::LiveState;

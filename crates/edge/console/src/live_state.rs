@@ -19,11 +19,11 @@ struct LiveStateEntry {
     event: Bytes,
 }
 
-type StateSections = BTreeMap<String, Arc<LiveStateEntry>>;
+type LiveStateEntriesByKey = BTreeMap<String, Arc<LiveStateEntry>>;
 
 /// The latest state that the console shows, shared with all browsers' event streams. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub struct LiveState(Arc<watch::Sender<StateSections>>);
+pub struct LiveState(Arc<watch::Sender<LiveStateEntriesByKey>>);
 
 impl LiveState {
     /// Updates one keyed part of the console's state. Browsers are notified only if it changed.
@@ -52,7 +52,7 @@ impl LiveState {
         parts.mark_changed();
         StateSubscriber {
             parts,
-            sent: StateSections::new(),
+            sent: LiveStateEntriesByKey::new(),
         }
     }
 
@@ -68,8 +68,8 @@ impl LiveState {
 
 /// One browser's cursor in the stream of changes.
 pub(crate) struct StateSubscriber {
-    parts: watch::Receiver<StateSections>,
-    sent: StateSections,
+    parts: watch::Receiver<LiveStateEntriesByKey>,
+    sent: LiveStateEntriesByKey,
 }
 
 impl StateSubscriber {

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use quorate_wire::call_permissions::{
-    AuditCategory, AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
+    AuditCategory, AuditedOperation, RequiredContextLevel, RequiredPermission,
+    RequiredPermissionsFuture,
 };
 use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
@@ -43,7 +44,7 @@ impl AwsService for Console {
         &'a self,
         _: &'a AuthenticatedApiCall,
         _: RequiredContextLevel,
-    ) -> PermissionsFuture<'a> {
+    ) -> RequiredPermissionsFuture<'a> {
         Box::pin(async {
             Ok(vec![RequiredPermission::new(
                 format!("quorate:{VIEW}"),

@@ -11,8 +11,8 @@ use netlink_packet_netfilter::nftables::TableFlags;
 
 use quorate_steering::{all_connections, cut};
 
+use crate::nftables_netlink::NftablesTable;
 use crate::rules;
-use crate::table::NftablesTable;
 
 /// The sources that may connect to one port, besides this host itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,13 +24,13 @@ pub struct PortRule {
 }
 
 /// The rules of the filtered ports.
-pub type PortRules = BTreeMap<SocketAddr, PortRule>;
+pub type FilterRulesByPort = BTreeMap<SocketAddr, PortRule>;
 
 /// A packet filter. It leaves the kernel alone until it has a rule. All methods block.
 #[derive(Default)]
 pub struct Firewall {
     table: Option<NftablesTable>,
-    rules: PortRules,
+    rules: FilterRulesByPort,
     /// The refusals that former tables counted, by label.
     counted: BTreeMap<String, u64>,
 }
@@ -40,7 +40,7 @@ impl Firewall {
     ///
     /// # Errors
     /// The kernel's error, as without `CAP_NET_ADMIN`. The next call tries again.
-    pub fn apply(&mut self, rules: &PortRules) -> io::Result<()> {
+    pub fn apply(&mut self, rules: &FilterRulesByPort) -> io::Result<()> {
         if *rules == self.rules {
             return Ok(());
         }
@@ -82,7 +82,7 @@ impl Firewall {
     }
 }
 
-fn cut_refused(rules: &PortRules) -> io::Result<()> {
+fn cut_refused(rules: &FilterRulesByPort) -> io::Result<()> {
     for connection in all_connections()? {
         let (local, peer) = (connection.local(), connection.peer().ip());
         let is_own = peer.is_loopback() || peer == local.ip();

@@ -9,9 +9,9 @@
 
 mod expressions;
 mod filter_state;
+mod nftables_netlink;
 mod rules;
-mod syn_mirror;
-mod table;
+mod syn_peer_mirror;
 
-pub use filter_state::{Firewall, PortRule, PortRules};
-pub use syn_mirror::{MIRRORED_TYPE, SynMirrorToPeers, SynMirroredLink};
+pub use filter_state::{FilterRulesByPort, Firewall, PortRule};
+pub use syn_peer_mirror::{MIRRORED_TYPE, SynMirrorPeerLink, SynMirrorToPeers};

@@ -25,7 +25,7 @@ use crate::expressions::{
     NETWORK_HEADER, SYN, TCP, TRANSPORT_HEADER, accept, chain, compare, equals, handshake_flags,
     load, mask, meta, octets, other, rule, verdict,
 };
-use crate::filter_state::PortRules;
+use crate::filter_state::FilterRulesByPort;
 
 const INPUT: &str = "input";
 /// Values of `linux/netfilter/nf_tables.h`.
@@ -35,7 +35,7 @@ const COUNTER_PACKETS: u16 = 2;
 const LOOPBACK_INDEX: u32 = 1;
 
 /// The table's chains and rules. Each port has one rule that counts, in the ports' order.
-pub(crate) fn content(table: &str, rules: &PortRules) -> Vec<NfTablesMessage> {
+pub(crate) fn content(table: &str, rules: &FilterRulesByPort) -> Vec<NfTablesMessage> {
     let mut changes = Vec::new();
     if rules.is_empty() {
         return changes;

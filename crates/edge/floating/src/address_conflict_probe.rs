@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
-use quorate_network::RegionNetworkSettings;
+use quorate_network::PublishedNetworkSnapshot;
 use quorate_region::transport::{RpcClient, RpcRouter};
 
-use crate::frames::{self, ReceivedFrame};
+use crate::address_ownership_state::{PROBE_EVERY, PROBES};
+use crate::frames::{self, ParsedNeighbourOrSynFrame};
 use crate::links::HostLinks;
 use crate::sockets::NeighbourSockets;
-use crate::tenure::{PROBE_EVERY, PROBES};
 use crate::tun_device::FloatingAddressTunDevice;
 
 const METHOD: &str = "addresses.probe";
@@ -34,7 +34,7 @@ pub(crate) async fn probe(addresses: &[IpAddr]) -> io::Result<BTreeSet<IpAddr>> 
         }
         let end = Instant::now() + PROBE_EVERY;
         while let Ok(received) = timeout_at(end, sockets.receive()).await {
-            if let (ReceivedFrame::Claim(other), _) = received?
+            if let (ParsedNeighbourOrSynFrame::Claim(other), _) = received?
                 && addresses.contains(&other.address)
             {
                 occupied.insert(other.address);
@@ -74,7 +74,7 @@ pub(crate) fn route(router: &mut RpcRouter) {
 
 /// Asks the region's nodes which of the addresses are unfit for an endpoint. None if no node can say.
 pub async fn find_occupied(
-    hosts: &RegionNetworkSettings,
+    hosts: &PublishedNetworkSnapshot,
     caller: &RpcClient,
     addresses: &[IpAddr],
 ) -> Option<BTreeSet<IpAddr>> {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_control::{Catalog, Txn, key_of};
-use quorate_network::{AddressAllocator, ApiAddress, RegionNetworkSettings};
+use quorate_network::{AddressAllocator, ApiAddress, PublishedNetworkSnapshot};
 
 use crate::address_conflict_probe::probe;
 
@@ -16,7 +16,7 @@ const RETRY_SEARCH: Duration = Duration::from_secs(10);
 /// Runs until the future is dropped. Every node that can hold addresses does this, and the first commit wins.
 pub(crate) async fn choose_api_address(catalog: Catalog) {
     let keys = [
-        RegionNetworkSettings::keys(),
+        PublishedNetworkSnapshot::keys(),
         vec![key_of::<ApiAddress>("")],
     ]
     .concat();
@@ -39,7 +39,7 @@ async fn choose(
     catalog: &Catalog,
 ) -> Result<Option<Duration>, Box<dyn std::error::Error + Send + Sync>> {
     let view = catalog.view();
-    let mut pool = RegionNetworkSettings::read(view)?.pool();
+    let mut pool = PublishedNetworkSnapshot::read(view)?.pool();
     if pool.is_empty() || view.read::<ApiAddress>(ApiAddress::ID)?.is_some() {
         return Ok(None);
     }

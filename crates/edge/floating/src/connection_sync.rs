@@ -11,8 +11,8 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep_until};
 
 use quorate_base::NodeId;
-use quorate_firewall::{SynMirrorToPeers, SynMirroredLink};
-use quorate_network::{AddressRange, MIRROR_WARNING, RegionNetworkSettings};
+use quorate_firewall::{SynMirrorPeerLink, SynMirrorToPeers};
+use quorate_network::{AddressRange, MIRROR_WARNING, PublishedNetworkSnapshot};
 use quorate_region::transport::{RpcError, RpcRouter};
 use quorate_steering::all_connections;
 
@@ -30,7 +30,7 @@ type ConnectionLists = BTreeMap<IpAddr, ConnectionList>;
 
 /// A host's answer to another's lists.
 #[derive(Serialize, Deserialize)]
-struct ConnectionSyncReply {
+struct OrphanedConnectionsReply {
     /// The connections from before the sender's tenures.
     orphans: BTreeMap<IpAddr, Vec<TcpFlow>>,
     /// The answering host's hardware address on the link of each range.
@@ -41,7 +41,7 @@ pub(crate) fn route(tickler: TickleAckSender, ranges: Vec<AddressRange>, router:
     router.on(METHOD, move |_, lists: ConnectionLists| {
         let note = |(address, list)| (address, tickler.note_list(address, list));
         let orphans = lists.into_iter().map(note).collect();
-        let reply = HostLinks::read().map(|links| ConnectionSyncReply {
+        let reply = HostLinks::read().map(|links| OrphanedConnectionsReply {
             orphans,
             macs: links
                 .of_ranges(&ranges)
@@ -66,7 +66,7 @@ pub(crate) async fn inform_peers(config: FloatingDriverDependencies, tickler: Ti
         .config
         .catalog
         .view()
-        .watch(&RegionNetworkSettings::keys());
+        .watch(&PublishedNetworkSnapshot::keys());
     loop {
         if let Err(error) = peers.send_lists().await {
             tracing::warn!(%error, "the other hosts get no list of this one's connections");
@@ -86,7 +86,7 @@ pub(crate) async fn inform_peers(config: FloatingDriverDependencies, tickler: Ti
 struct ConnectionListSender {
     config: FloatingDriverDependencies,
     tickler: TickleAckSender,
-    calls: JoinSet<(NodeId, Result<ConnectionSyncReply, RpcError>)>,
+    calls: JoinSet<(NodeId, Result<OrphanedConnectionsReply, RpcError>)>,
     /// The hardware addresses that each other host has last reported.
     macs: BTreeMap<NodeId, BTreeMap<AddressRange, MacAddress>>,
     mirror: Option<SynMirrorToPeers>,
@@ -95,7 +95,7 @@ struct ConnectionListSender {
 impl ConnectionListSender {
     async fn send_lists(&mut self) -> io::Result<()> {
         let hosts =
-            RegionNetworkSettings::read(self.config.catalog.view()).map_err(io::Error::other)?;
+            PublishedNetworkSnapshot::read(self.config.catalog.view()).map_err(io::Error::other)?;
         let others = hosts
             .floating_nodes()
             .filter(|(node, _)| **node != self.config.node);
@@ -114,7 +114,7 @@ impl ConnectionListSender {
         Ok(())
     }
 
-    async fn receive(&mut self, node: NodeId, reply: Result<ConnectionSyncReply, RpcError>) {
+    async fn receive(&mut self, node: NodeId, reply: Result<OrphanedConnectionsReply, RpcError>) {
         let reply = match reply {
             Ok(reply) => reply,
             Err(error) => {
@@ -133,10 +133,10 @@ impl ConnectionListSender {
     }
 
     async fn update_mirror(&mut self) -> io::Result<()> {
-        let mut links: BTreeMap<usize, SynMirroredLink> = BTreeMap::new();
+        let mut links: BTreeMap<usize, SynMirrorPeerLink> = BTreeMap::new();
         for (range, link) in HostLinks::read()?.of_ranges(&self.config.ranges) {
             let index = link.address.ifindex();
-            let mirrored = links.entry(index).or_insert(SynMirroredLink {
+            let mirrored = links.entry(index).or_insert(SynMirrorPeerLink {
                 name: link.name.clone(),
                 index: u32::try_from(index).map_err(io::Error::other)?,
                 mac: link.mac.0,

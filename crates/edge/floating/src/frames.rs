@@ -34,21 +34,21 @@ impl fmt::Display for MacAddress {
 
 /// A machine on the link. Its address is unspecified while it probes for one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct LinkHostAddresses {
+pub(crate) struct MacAndIpAddress {
     pub(crate) mac: MacAddress,
     pub(crate) address: IpAddr,
 }
 
 /// The meaning of a received frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReceivedFrame {
+pub(crate) enum ParsedNeighbourOrSynFrame {
     /// A neighbour asks who has `target`.
     Question {
-        from: LinkHostAddresses,
+        from: MacAndIpAddress,
         target: IpAddr,
     },
     /// A neighbour answers or announces that it has its address.
-    Claim(LinkHostAddresses),
+    Claim(MacAndIpAddress),
     /// A client opens a TCP connection to another host.
     Syn {
         server: SocketAddr,
@@ -57,7 +57,7 @@ pub(crate) enum ReceivedFrame {
 }
 
 /// Parses an Ethernet frame. None if it is malformed, or none of ours.
-pub(crate) fn parse(bytes: &[u8]) -> Option<ReceivedFrame> {
+pub(crate) fn parse(bytes: &[u8]) -> Option<ParsedNeighbourOrSynFrame> {
     let (ethernet, payload) = Ethernet2Header::from_slice(bytes).ok()?;
     if ethernet.ether_type.0 == MIRRORED_TYPE {
         return of_mirrored(SlicedPacket::from_ip(payload).ok()?);
@@ -68,7 +68,7 @@ pub(crate) fn parse(bytes: &[u8]) -> Option<ReceivedFrame> {
         (NetSlice::Ipv6(ip), Some(TransportSlice::Icmpv6(message)))
             if ip.header().hop_limit() == ON_LINK =>
         {
-            let from = LinkHostAddresses {
+            let from = MacAndIpAddress {
                 mac: MacAddress(ethernet.source),
                 address: ip.header().source_addr().into(),
             };
@@ -78,7 +78,7 @@ pub(crate) fn parse(bytes: &[u8]) -> Option<ReceivedFrame> {
     }
 }
 
-fn of_mirrored(packet: SlicedPacket<'_>) -> Option<ReceivedFrame> {
+fn of_mirrored(packet: SlicedPacket<'_>) -> Option<ParsedNeighbourOrSynFrame> {
     let (source, destination): (IpAddr, IpAddr) = match packet.net? {
         NetSlice::Ipv4(ip) => (
             ip.header().source_addr().into(),
@@ -93,33 +93,40 @@ fn of_mirrored(packet: SlicedPacket<'_>) -> Option<ReceivedFrame> {
     let TransportSlice::Tcp(tcp) = packet.transport? else {
         return None;
     };
-    Some(ReceivedFrame::Syn {
+    Some(ParsedNeighbourOrSynFrame::Syn {
         server: SocketAddr::new(destination, tcp.destination_port()),
         client: SocketAddr::new(source, tcp.source_port()),
     })
 }
 
-fn of_arp(arp: &ArpEthIpv4Packet) -> ReceivedFrame {
-    let from = LinkHostAddresses {
+fn of_arp(arp: &ArpEthIpv4Packet) -> ParsedNeighbourOrSynFrame {
+    let from = MacAndIpAddress {
         mac: MacAddress(arp.sender_mac),
         address: arp.sender_ipv4_addr().into(),
     };
     let target = arp.target_ipv4_addr().into();
     if arp.operation == ArpOperation::REQUEST && from.address != target {
-        ReceivedFrame::Question { from, target }
+        ParsedNeighbourOrSynFrame::Question { from, target }
     } else {
-        ReceivedFrame::Claim(from)
+        ParsedNeighbourOrSynFrame::Claim(from)
     }
 }
 
-fn of_discovery(from: LinkHostAddresses, message: &Icmpv6Slice<'_>) -> Option<ReceivedFrame> {
+fn of_discovery(
+    from: MacAndIpAddress,
+    message: &Icmpv6Slice<'_>,
+) -> Option<ParsedNeighbourOrSynFrame> {
     let target = IpAddr::from(*message.payload().first_chunk::<16>()?);
     match message.icmp_type() {
-        Icmpv6Type::NeighborSolicitation => Some(ReceivedFrame::Question { from, target }),
-        Icmpv6Type::NeighborAdvertisement(_) => Some(ReceivedFrame::Claim(LinkHostAddresses {
-            address: target,
-            ..from
-        })),
+        Icmpv6Type::NeighborSolicitation => {
+            Some(ParsedNeighbourOrSynFrame::Question { from, target })
+        }
+        Icmpv6Type::NeighborAdvertisement(_) => {
+            Some(ParsedNeighbourOrSynFrame::Claim(MacAndIpAddress {
+                address: target,
+                ..from
+            }))
+        }
         _ => None,
     }
 }
@@ -156,7 +163,7 @@ pub(crate) fn announcement(own: MacAddress, address: IpAddr) -> Vec<u8> {
 }
 
 /// Answers a neighbour's question for `address`.
-pub(crate) fn answer(own: MacAddress, address: IpAddr, to: LinkHostAddresses) -> Vec<u8> {
+pub(crate) fn answer(own: MacAddress, address: IpAddr, to: MacAndIpAddress) -> Vec<u8> {
     match (address, to.address) {
         (IpAddr::V4(address), IpAddr::V4(asker)) => {
             arp(ArpOperation::REPLY, (own, address), (to.mac, asker))
@@ -260,24 +267,24 @@ mod tests {
             ("fd00::1:82", "::", "fe80::9"),
         ] {
             let [address, nobody, other] = [address, nobody, other].map(|it| it.parse().unwrap());
-            let own = |address| LinkHostAddresses { mac: OWN, address };
-            let question = ReceivedFrame::Question {
+            let own = |address| MacAndIpAddress { mac: OWN, address };
+            let question = ParsedNeighbourOrSynFrame::Question {
                 from: own(nobody),
                 target: address,
             };
             assert_eq!(parse(&probe(OWN, address)), Some(question));
             assert_eq!(
                 parse(&announcement(OWN, address)),
-                Some(ReceivedFrame::Claim(own(address)))
+                Some(ParsedNeighbourOrSynFrame::Claim(own(address)))
             );
             for asker in [nobody, other] {
-                let to = LinkHostAddresses {
+                let to = MacAndIpAddress {
                     mac: MacAddress([2; 6]),
                     address: asker,
                 };
                 assert_eq!(
                     parse(&answer(OWN, address, to)),
-                    Some(ReceivedFrame::Claim(own(address)))
+                    Some(ParsedNeighbourOrSynFrame::Claim(own(address)))
                 );
             }
         }

@@ -8,6 +8,7 @@
 //! - No address is taken while another machine answers at it.
 
 mod address_conflict_probe;
+mod address_ownership_state;
 mod api_address;
 mod connection_sync;
 mod driver;
@@ -16,7 +17,6 @@ mod links;
 mod peer_client_connections;
 mod readiness;
 mod sockets;
-mod tenure;
 mod tickle_acks;
 mod tun_device;
 

@@ -27,13 +27,13 @@ pub(crate) struct ConnectionList {
 }
 
 #[derive(Default)]
-struct AddressConnectionRecord {
+struct PeerConnectionsAtAddress {
     tenure: Option<u64>,
     reported_at: HashMap<TcpFlow, Instant>,
 }
 
 #[derive(Default)]
-pub(crate) struct PeerConnectionTable(HashMap<IpAddr, AddressConnectionRecord>);
+pub(crate) struct PeerConnectionTable(HashMap<IpAddr, PeerConnectionsAtAddress>);
 
 impl PeerConnectionTable {
     /// Records a new connection.

@@ -11,7 +11,7 @@ use tokio::io::unix::AsyncFd;
 
 use quorate_firewall::MIRRORED_TYPE;
 
-use crate::frames::{self, ReceivedFrame};
+use crate::frames::{self, ParsedNeighbourOrSynFrame};
 use crate::links::EthernetInterface;
 
 /// More than any frame that passes the filters.
@@ -61,7 +61,7 @@ impl FrameSocket {
     }
 
     /// Waits for the next frame that is for this host, and returns it with the index of its link.
-    pub(crate) async fn receive(&self) -> io::Result<(ReceivedFrame, usize)> {
+    pub(crate) async fn receive(&self) -> io::Result<(ParsedNeighbourOrSynFrame, usize)> {
         let mut bytes = [0; FRAME_BYTES];
         loop {
             let read = |socket: &Socket| Ok(recvfrom::<LinkAddr>(socket.as_raw_fd(), &mut bytes)?);
@@ -126,8 +126,10 @@ impl NeighbourSockets {
     }
 
     /// As [`FrameSocket::receive`].
-    pub(crate) async fn receive(&self) -> io::Result<(ReceivedFrame, usize)> {
-        async fn of(socket: Option<&FrameSocket>) -> io::Result<(ReceivedFrame, usize)> {
+    pub(crate) async fn receive(&self) -> io::Result<(ParsedNeighbourOrSynFrame, usize)> {
+        async fn of(
+            socket: Option<&FrameSocket>,
+        ) -> io::Result<(ParsedNeighbourOrSynFrame, usize)> {
             match socket {
                 Some(socket) => socket.receive().await,
                 None => std::future::pending().await,

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::connection_sync::list_connections;
-use crate::frames::{self, ReceivedFrame, TickleKind};
+use crate::frames::{self, ParsedNeighbourOrSynFrame, TickleKind};
 use crate::peer_client_connections::{ConnectionList, PeerConnectionTable, TcpFlow};
 use crate::sockets::FrameSocket;
 
@@ -103,7 +103,7 @@ impl TickleAckSender {
     pub(crate) async fn note_handshakes(self, socket: FrameSocket) {
         loop {
             let (server, client) = match socket.receive().await {
-                Ok((ReceivedFrame::Syn { server, client }, _)) => (server, client),
+                Ok((ParsedNeighbourOrSynFrame::Syn { server, client }, _)) => (server, client),
                 Ok(_) => continue,
                 Err(error) => {
                     tracing::warn!(%error, "another host's new connection may have been missed");

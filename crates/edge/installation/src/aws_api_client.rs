@@ -25,30 +25,30 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const ANSWER_BYTES_MAX: usize = 8 << 20;
 
 /// A connection to the API, for one call at a time.
-pub type ApiHttpConnection = SendRequest<Full<Bytes>>;
+pub type ApiClientConnection = SendRequest<Full<Bytes>>;
 
 /// One call, ready to be signed.
-pub struct OutgoingApiCall {
+pub struct UnsignedRegionApiCall {
     service: &'static str,
     content_type: &'static str,
     target: Option<String>,
     body: String,
 }
 
-impl OutgoingApiCall {
+impl UnsignedRegionApiCall {
     /// Builds a call to the RDS API.
-    pub fn rds(action: &str, parameters: &[(&str, &str)]) -> OutgoingApiCall {
-        OutgoingApiCall::query("rds", "2014-10-31", action, parameters)
+    pub fn rds(action: &str, parameters: &[(&str, &str)]) -> UnsignedRegionApiCall {
+        UnsignedRegionApiCall::query("rds", "2014-10-31", action, parameters)
     }
 
     /// Builds a call to the ElastiCache API.
-    pub fn caches(action: &str, parameters: &[(&str, &str)]) -> OutgoingApiCall {
-        OutgoingApiCall::query("elasticache", "2015-02-02", action, parameters)
+    pub fn caches(action: &str, parameters: &[(&str, &str)]) -> UnsignedRegionApiCall {
+        UnsignedRegionApiCall::query("elasticache", "2015-02-02", action, parameters)
     }
 
     /// Builds a call to the DynamoDB API.
-    pub fn dynamodb(operation: &str, body: &Value) -> OutgoingApiCall {
-        OutgoingApiCall {
+    pub fn dynamodb(operation: &str, body: &Value) -> UnsignedRegionApiCall {
+        UnsignedRegionApiCall {
             service: "dynamodb",
             content_type: "application/x-amz-json-1.0",
             target: Some(format!("DynamoDB_20120810.{operation}")),
@@ -57,8 +57,8 @@ impl OutgoingApiCall {
     }
 
     /// Builds a call to the Application Auto Scaling API.
-    pub fn scaling(operation: &str, body: &Value) -> OutgoingApiCall {
-        OutgoingApiCall {
+    pub fn scaling(operation: &str, body: &Value) -> UnsignedRegionApiCall {
+        UnsignedRegionApiCall {
             service: "application-autoscaling",
             content_type: "application/x-amz-json-1.1",
             target: Some(format!("AnyScaleFrontendService.{operation}")),
@@ -67,13 +67,13 @@ impl OutgoingApiCall {
     }
 
     /// Builds a call to Secrets Manager's `GetSecretValue` for the secret with this ARN.
-    pub fn secret_value(arn: &str) -> OutgoingApiCall {
-        OutgoingApiCall::secrets("GetSecretValue", &serde_json::json!({ "SecretId": arn }))
+    pub fn secret_value(arn: &str) -> UnsignedRegionApiCall {
+        UnsignedRegionApiCall::secrets("GetSecretValue", &serde_json::json!({ "SecretId": arn }))
     }
 
     /// Builds a call to the Secrets Manager API.
-    pub fn secrets(operation: &str, body: &Value) -> OutgoingApiCall {
-        OutgoingApiCall {
+    pub fn secrets(operation: &str, body: &Value) -> UnsignedRegionApiCall {
+        UnsignedRegionApiCall {
             service: "secretsmanager",
             content_type: "application/x-amz-json-1.1",
             target: Some(format!("secretsmanager.{operation}")),
@@ -82,8 +82,8 @@ impl OutgoingApiCall {
     }
 
     /// Builds the call that gets a one-time login ticket for the web console.
-    pub fn console_ticket() -> OutgoingApiCall {
-        OutgoingApiCall {
+    pub fn console_ticket() -> UnsignedRegionApiCall {
+        UnsignedRegionApiCall {
             service: quorate_console::SIGNING_NAME,
             content_type: "application/json",
             target: None,
@@ -96,12 +96,12 @@ impl OutgoingApiCall {
         version: &str,
         action: &str,
         parameters: &[(&str, &str)],
-    ) -> OutgoingApiCall {
+    ) -> UnsignedRegionApiCall {
         let body = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("Action", action), ("Version", version)])
             .extend_pairs(parameters)
             .finish();
-        OutgoingApiCall {
+        UnsignedRegionApiCall {
             service,
             content_type: "application/x-www-form-urlencoded",
             target: None,
@@ -187,25 +187,31 @@ impl ApiClient {
 
     /// Calls an action of RDS.
     pub async fn rds(&self, action: &str, parameters: &[(&str, &str)]) -> anyhow::Result<()> {
-        let answer = self.call(OutgoingApiCall::rds(action, parameters)).await;
+        let answer = self
+            .call(UnsignedRegionApiCall::rds(action, parameters))
+            .await;
         answer.map(drop).with_context(|| format!("{action} failed"))
     }
 
     /// Calls an action of ElastiCache.
     pub async fn caches(&self, action: &str, parameters: &[(&str, &str)]) -> anyhow::Result<()> {
-        let answer = self.call(OutgoingApiCall::caches(action, parameters)).await;
+        let answer = self
+            .call(UnsignedRegionApiCall::caches(action, parameters))
+            .await;
         answer.map(drop).with_context(|| format!("{action} failed"))
     }
 
     /// Calls an operation of DynamoDB.
     pub async fn dynamodb(&self, operation: &str, body: Value) -> anyhow::Result<Value> {
-        let answer = self.call(OutgoingApiCall::dynamodb(operation, &body)).await;
+        let answer = self
+            .call(UnsignedRegionApiCall::dynamodb(operation, &body))
+            .await;
         let answer = answer.with_context(|| format!("{operation} failed"))?;
         Ok(serde_json::from_slice(&answer)?)
     }
 
     /// Makes one call on a connection of its own. The error is a [`ApiRefusal`] if the API gave one.
-    pub async fn call(&self, call: OutgoingApiCall) -> anyhow::Result<Bytes> {
+    pub async fn call(&self, call: UnsignedRegionApiCall) -> anyhow::Result<Bytes> {
         let exchange = async { self.send(&mut self.connect().await?, call).await };
         let (status, answer) = tokio::time::timeout(TIMEOUT, exchange)
             .await
@@ -217,7 +223,7 @@ impl ApiClient {
     }
 
     /// Opens a connection, which ends when it is dropped.
-    pub async fn connect(&self) -> anyhow::Result<ApiHttpConnection> {
+    pub async fn connect(&self) -> anyhow::Result<ApiClientConnection> {
         let stream = TcpStream::connect(self.api).await?;
         stream.set_nodelay(true)?;
         let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
@@ -228,8 +234,8 @@ impl ApiClient {
     /// Sends a call, and reads the status and the body of its answer.
     pub async fn send(
         &self,
-        connection: &mut ApiHttpConnection,
-        call: OutgoingApiCall,
+        connection: &mut ApiClientConnection,
+        call: UnsignedRegionApiCall,
     ) -> anyhow::Result<(StatusCode, Bytes)> {
         let headers = self.headers(&call)?;
         let mut request = Request::new(Full::new(Bytes::from(call.body)));
@@ -243,7 +249,7 @@ impl ApiClient {
         Ok((status, answer.to_bytes()))
     }
 
-    fn headers(&self, call: &OutgoingApiCall) -> anyhow::Result<HeaderMap> {
+    fn headers(&self, call: &UnsignedRegionApiCall) -> anyhow::Result<HeaderMap> {
         let now =
             SignatureTimestamp::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1_000)?);
         let text = HeaderValue::from_str;
@@ -291,7 +297,7 @@ mod tests {
 
     #[test]
     fn a_value_cannot_add_parameters() {
-        let call = OutgoingApiCall::rds("A", &[("Name", "x&Action=B")]);
+        let call = UnsignedRegionApiCall::rds("A", &[("Name", "x&Action=B")]);
         assert!(call.body.ends_with("&Name=x%26Action%3DB"), "{}", call.body);
     }
 }

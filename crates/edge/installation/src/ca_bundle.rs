@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use pem::{EncodeConfig, LineEnding, Pem};
 
-use quorate_region::ProcessIdentity;
+use quorate_region::ProcessTlsIdentity;
 
+use crate::api_tls_settings::read_pem;
 use crate::layout::DataFolder;
-use crate::tls::read_pem;
 
 const TAG: &str = "CERTIFICATE";
 
@@ -30,7 +30,7 @@ pub fn write(layout: &DataFolder) -> anyhow::Result<PathBuf> {
     let mut roots = BTreeSet::from_iter(trusted_so_far()?);
     for region in layout.regions() {
         roots.extend(certificates(
-            ProcessIdentity::load(&layout.own_identity(&region)?)?.root_pem(),
+            ProcessTlsIdentity::load(&layout.own_identity(&region)?)?.root_pem(),
         )?);
     }
     if let Some(files) = layout.running().and_then(|running| running.tls.files) {

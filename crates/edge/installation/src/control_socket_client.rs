@@ -9,7 +9,7 @@ use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_console::NodeFaultOperation;
 
 use crate::layout::DataFolder;
-use crate::process_tree::EngineProcess;
+use crate::process_tree::NodeChildEngineProcess;
 
 /// Longest line that is read.
 pub const LINE_BYTES_MAX: u64 = 1 << 20;
@@ -49,7 +49,7 @@ pub struct NodeListingRow {
     /// Its process, while it has one.
     pub pid: Option<i32>,
     /// The processes of the database engines that run on the node.
-    pub engines: Vec<EngineProcess>,
+    pub engines: Vec<NodeChildEngineProcess>,
     /// The PIDs of the FUSE processes that serve Aurora volumes on this node.
     pub mounts: Vec<i32>,
 }
@@ -57,7 +57,7 @@ pub struct NodeListingRow {
 /// The reply of `quorate up` to a command on a zone or a node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum ZoneCommandReply {
+pub enum ControlSocketReply {
     /// The action succeeded. Lists the nodes of the affected zone, or of all zones.
     Done(Vec<NodeListingRow>),
     /// The action failed, with this error message.
@@ -86,7 +86,7 @@ pub async fn ask_control(
         .read_to_string(&mut answer)
         .await?;
     match serde_json::from_str(&answer).context("`quorate up` ended before it answered")? {
-        ZoneCommandReply::Done(rows) => Ok(rows),
-        ZoneCommandReply::Failed(why) => bail!(why),
+        ControlSocketReply::Done(rows) => Ok(rows),
+        ControlSocketReply::Failed(why) => bail!(why),
     }
 }

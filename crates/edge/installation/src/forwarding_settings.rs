@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_archive::{AwsSigningCredentials, UserBucketServer};
 use quorate_base::{AccountId, RegionName};
-use quorate_gateway::forward::{
+use quorate_gateway::aws_forwarding::{
     AwsCallForwarder, DEFAULT, UpstreamAccessKey, UpstreamAwsEndpoint, parse_url,
 };
 use quorate_wire::sigv4::SecretAccessKey;

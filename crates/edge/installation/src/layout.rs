@@ -71,10 +71,10 @@ pub struct RunningProcessRecord {
     pub is_starting: bool,
     /// The TLS settings of its API listener.
     #[serde(default)]
-    pub tls: crate::tls::ApiTlsSettings,
+    pub tls: crate::api_tls_settings::ApiTlsSettings,
     /// The webhooks and forwarded services to which this gateway can deliver events and logs.
     #[serde(default)]
-    pub receivers: crate::delivery_targets::ConfiguredReceivers,
+    pub receivers: crate::delivery_targets::DeliveryTargetNames,
 }
 
 impl RunningProcessRecord {

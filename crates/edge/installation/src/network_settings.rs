@@ -8,7 +8,7 @@ use anyhow::ensure;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::RemoteCatalog;
-use quorate_elasticache::network_exposure::CacheEndpointSource;
+use quorate_elasticache::endpoint_source::CacheEndpointSource;
 use quorate_network::{
     AddressRange, EndpointHostKind, GatewayNetworkSettings, NetworkStatus,
     PublishedNetworkSettings, ServicesWithEndpoints,

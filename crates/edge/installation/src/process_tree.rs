@@ -16,7 +16,7 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A database server that runs as a descendant of a node's process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EngineProcess {
+pub struct NodeChildEngineProcess {
     /// The PID of the database server's main process.
     pub pid: i32,
     /// The database server's data folder.
@@ -99,7 +99,7 @@ pub fn wait_gone(pids: &[i32]) -> bool {
 }
 
 /// The PostgreSQL, MySQL and MariaDB servers below a node: their first process, and where their data lies.
-pub fn engines_below(node: i32) -> Vec<EngineProcess> {
+pub fn engines_below(node: i32) -> Vec<NodeChildEngineProcess> {
     process_tree(node)
         .into_iter()
         .filter_map(|pid| {
@@ -109,7 +109,7 @@ pub fn engines_below(node: i32) -> Vec<EngineProcess> {
                 .map(String::from_utf8_lossy)
                 .collect();
             let args: Vec<&str> = args.iter().map(AsRef::as_ref).collect();
-            Some(EngineProcess {
+            Some(NodeChildEngineProcess {
                 pid,
                 data: data_of(&args)?,
             })

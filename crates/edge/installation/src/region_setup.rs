@@ -10,7 +10,7 @@ use rand::RngExt;
 use quorate_base::{NodeId, RegionName};
 use quorate_engines::make_open_dir;
 use quorate_region::{
-    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity, write_secret,
+    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessTlsIdentity, write_secret,
 };
 
 use crate::layout::{DataFolder, InitialAccessKey};
@@ -43,7 +43,7 @@ pub fn ensure_region(
     };
     create_region(layout, &map)?;
     for node in &map.nodes {
-        let identity = ProcessIdentity::for_node(&load_ca(layout, region)?, &map, &node.id)?;
+        let identity = ProcessTlsIdentity::for_node(&load_ca(layout, region)?, &map, &node.id)?;
         let folder = layout.node(&node.id);
         make_open_folder(&folder)?;
         identity.save(&folder.join("identity"))?;
@@ -71,7 +71,7 @@ pub fn create_region(layout: &DataFolder, map: &InitialRegionLayout) -> anyhow::
     make_open_folder(&folder)?;
     let ca = CertificateAuthority::create(&map.region)?;
     write_secret(&layout.ca(&map.region), &serde_json::to_vec(&ca)?)?;
-    let gateway = ProcessIdentity::for_gateway(&ca, map, "gateway-1")?;
+    let gateway = ProcessTlsIdentity::for_gateway(&ca, map, "gateway-1")?;
     gateway.save(&layout.gateway_identity(&map.region))?;
     save_map(layout, map)
 }
@@ -108,7 +108,7 @@ pub fn ensure_credentials(layout: &DataFolder) -> anyhow::Result<InitialAccessKe
     if let Ok(credentials) = layout.credentials() {
         return Ok(credentials);
     }
-    let credentials = crate::access_keys::generate();
+    let credentials = crate::access_key_generation::generate();
     layout.save_credentials(&credentials)?;
     Ok(credentials)
 }

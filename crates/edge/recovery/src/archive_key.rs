@@ -12,11 +12,11 @@ use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 
 use quorate_cipher::EncryptionKey;
-use quorate_control::{Catalog, CatalogWorkingCopy, Record, Txn, retry};
+use quorate_control::{Catalog, CatalogRewriteDraft, Record, Txn, retry};
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
-use quorate_installation::quorum_retry::retry_until_quorum;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_installation::region_setup::load_ca;
+use quorate_installation::wait_for_quorum::retry_until_quorum;
 use quorate_region::{CertificateAuthority, write_secret};
 
 pub(crate) const FOR_CATALOG: &[u8] = b"catalog";
@@ -60,7 +60,7 @@ pub(crate) struct FoundingHostSecrets {
 
 impl FoundingHostSecrets {
     pub(crate) fn open(
-        catalog: &CatalogWorkingCopy,
+        catalog: &CatalogRewriteDraft,
         key: &EncryptionKey,
     ) -> anyhow::Result<FoundingHostSecrets> {
         let encryption: Option<ArchiveKeysRecord> = catalog.read(ArchiveKeysRecord::ID)?;
@@ -88,7 +88,7 @@ pub async fn open_ca(
         encryption.is_some_and(|encryption| encryption.record.key == key.derive(FOR_CATALOG)),
         "it is not this region's key"
     );
-    Ok(FoundingHostSecrets::open(&CatalogWorkingCopy::of(catalog.view()), key)?.ca)
+    Ok(FoundingHostSecrets::open(&CatalogRewriteDraft::of(catalog.view()), key)?.ca)
 }
 
 /// Reads a key file.
@@ -104,7 +104,10 @@ pub fn read_key(path: &Path) -> anyhow::Result<EncryptionKey> {
 }
 
 /// Has a region encrypt its catalog backups with the data folder's archive key, which is made if it is missing.
-pub async fn protect(layout: &DataFolder, region: &GatewayRegionClients) -> anyhow::Result<()> {
+pub async fn protect(
+    layout: &DataFolder,
+    region: &GatewayInternalRpcClients,
+) -> anyhow::Result<()> {
     let office = FoundingHostSecrets {
         ca: load_ca(layout, region.name())?,
         // The first access key may be missing, since only `up` creates one.
@@ -205,7 +208,7 @@ mod tests {
     use quorate_control::NodeRecord;
 
     use super::*;
-    use crate::backup_encryption::CatalogArchiveKeys;
+    use crate::archive_encryption_policy::CatalogArchiveKeys;
 
     #[tokio::test]
     async fn objects_get_a_key_only_once_every_node_reads_them() {

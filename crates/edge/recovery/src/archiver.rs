@@ -18,18 +18,18 @@ use tokio::sync::Mutex;
 use quorate_archive::{Archive, ArchiveObjectOwnership, ObjectName};
 use quorate_base::{NodeId, RegionName, Revision};
 use quorate_control::{
-    Catalog, CatalogError, CatalogReplica, CatalogWorkingCopy, NodeLeaseHandle, NodeRecord,
+    Catalog, CatalogError, CatalogReplica, CatalogRewriteDraft, NodeLeaseHandle, NodeRecord,
     StoredRecord, Txn,
 };
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_region::ProcessIdentity;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
+use quorate_region::ProcessTlsIdentity;
 use quorate_region::transport::RpcRouter;
 
+use crate::archive_reconciliation;
 use crate::catalog_backup::{CatalogBackup, folder_of, name_of};
-use crate::missing_backups;
+use crate::catalog_timeline::CatalogTimeline;
+use crate::lagging_voter_wait::keep_progress;
 use crate::service_hooks::drop_local_tables;
-use crate::stale_quorum_prevention::keep_progress;
-use crate::timeline::CatalogTimeline;
 use crate::unmounted_archive_check::{missing_mount, note_mount};
 
 const FLUSH: &str = "recovery.flush";
@@ -70,7 +70,7 @@ struct CatalogArchiverState {
     /// The id of the catalog timeline whose newest backup in the archive this process has verified as this region's own.
     confirmed: Option<u32>,
     /// The catalog's content as this process last backed it up to the archive.
-    stored: CatalogWorkingCopy,
+    stored: CatalogRewriteDraft,
     stored_at: Option<Instant>,
     checked_at: Option<Instant>,
     /// Whether the archive was empty, or older than the catalog, at the last check.
@@ -84,7 +84,7 @@ struct CatalogArchiverState {
 
 /// The catalog leader's view of the nodes that write to the archive. After any change in it, backups may be missing.
 #[derive(PartialEq)]
-struct ArchivingNodesView {
+struct ArchiveContinuityState {
     term: u64,
     history: u32,
     /// The revisions of the nodes' catalog records, which change whenever a node restarts.
@@ -98,7 +98,7 @@ impl CatalogArchiver {
     /// catalog backup is this region's own.
     pub fn new(
         node: &Path,
-        identity: &ProcessIdentity,
+        identity: &ProcessTlsIdentity,
         catalog: Catalog,
         voter: Option<Arc<CatalogReplica>>,
         archive: Archive,
@@ -139,7 +139,7 @@ impl CatalogArchiver {
     }
 
     async fn audit_regularly(&self, lease: &NodeLeaseHandle) {
-        let mut audited: Option<(ArchivingNodesView, Instant)> = None;
+        let mut audited: Option<(ArchiveContinuityState, Instant)> = None;
         loop {
             tokio::time::sleep(COPY_EVERY).await;
             let Some(writers) = self.writers() else {
@@ -165,29 +165,30 @@ impl CatalogArchiver {
     }
 
     async fn audit(&self, lease: &NodeLeaseHandle) -> anyhow::Result<()> {
-        let missing = missing_backups::find_missing(&self.archive, self.catalog.view()).await?;
+        let missing =
+            archive_reconciliation::find_missing(&self.archive, self.catalog.view()).await?;
         if !missing.is_empty() {
             // This node's whole archive may just have vanished. Force another check, against the other nodes' reports, before
             // anything else.
             self.state.lock().await.checked_at = None;
             self.step().await?;
-            missing_backups::set_aside(&self.catalog, &missing).await?;
+            archive_reconciliation::set_aside(&self.catalog, &missing).await?;
         }
-        missing_backups::put_back(&self.archive, &self.catalog).await?;
+        archive_reconciliation::put_back(&self.archive, &self.catalog).await?;
         lease.warn(
             "missing-backups",
-            missing_backups::warning(self.catalog.view())?,
+            archive_reconciliation::warning(self.catalog.view())?,
         );
         Ok(())
     }
 
     /// The state of the nodes that write to the archive. None unless this node leads the catalog.
-    fn writers(&self) -> Option<ArchivingNodesView> {
+    fn writers(&self) -> Option<ArchiveContinuityState> {
         let sessions = self.voter.as_ref()?.sessions().ok()?;
         let all = || sessions.sessions.iter();
         let with_history =
             all().filter(|session| session.alive && !session.observed.contains_key(LACKS_HISTORY));
-        Some(ArchivingNodesView {
+        Some(ArchiveContinuityState {
             term: sessions.term,
             history: self.seen().ok()?.id,
             starts: all()
@@ -249,7 +250,7 @@ impl CatalogArchiver {
             && state
                 .stored_at
                 .is_none_or(|at| at.elapsed() >= DEGRADED_COPY_EVERY))
-            || !drop_local_tables(CatalogWorkingCopy::of(self.catalog.view()))
+            || !drop_local_tables(CatalogRewriteDraft::of(self.catalog.view()))
                 .changes_since(&state.stored)
                 .is_empty()
     }
@@ -382,7 +383,7 @@ impl CatalogArchiver {
     }
 
     async fn fork(&self, history: &CatalogTimeline, why: &str) -> anyhow::Result<()> {
-        let before = CatalogWorkingCopy::of(self.catalog.view());
+        let before = CatalogRewriteDraft::of(self.catalog.view());
         let is_current = before
             .read::<CatalogTimeline>(CatalogTimeline::ID)?
             .is_none_or(|seen| seen.id == history.id);
@@ -402,7 +403,7 @@ impl CatalogArchiver {
         &self,
         stored: Option<StoredRecord<CatalogTimeline>>,
         newest: Option<&ObjectName>,
-    ) -> anyhow::Result<CatalogWorkingCopy> {
+    ) -> anyhow::Result<CatalogRewriteDraft> {
         let mut history = stored
             .as_ref()
             .map_or(&self.first, |stored| &stored.record)
@@ -416,7 +417,7 @@ impl CatalogArchiver {
             self.catalog.commit(txn).await?;
         }
         let name = name_of(&self.region, &history)?;
-        let catalog = drop_local_tables(CatalogWorkingCopy::of(self.catalog.view()));
+        let catalog = drop_local_tables(CatalogRewriteDraft::of(self.catalog.view()));
         let region = self.region.clone();
         let copied = catalog.clone();
         let bytes =
@@ -428,7 +429,7 @@ impl CatalogArchiver {
 }
 
 /// Has a region back its catalog up now, before it stops. A region that cannot do so stops all the same.
-pub async fn flush(region: &GatewayRegionClients) {
+pub async fn flush(region: &GatewayInternalRpcClients) {
     let voters = region.identity.map.voters();
     let calls = voters.map(|node| {
         region

@@ -12,7 +12,7 @@ pub async fn await_nodes(catalog: Catalog) {
             key_of::<NodeRecord>(node),
             key_of::<quorate_rds::model::HostEngineList>(node),
             key_of::<quorate_elasticache::model::HostEngineList>(node),
-            key_of::<quorate_dynamodb::model::NodeFolderAndFeatures>(node),
+            key_of::<quorate_dynamodb::model::DynamoDbNodeRecord>(node),
         ];
         keys.iter().all(|key| catalog.view().entry(key).is_some())
     };

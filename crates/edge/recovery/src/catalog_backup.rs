@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_base::{RegionName, UnixMillis};
 use quorate_cipher::EncryptionKey;
-use quorate_control::{CatalogWorkingCopy, View};
+use quorate_control::{CatalogRewriteDraft, View};
 
 use crate::archive_key::{ArchiveKeysRecord, FOR_CATALOG};
+use crate::catalog_timeline::CatalogTimeline;
 use crate::service_hooks::{ListedResourceBackup, backups_of, listed};
-use crate::timeline::CatalogTimeline;
 
 pub(crate) const ROOT: &str = "catalog";
 const HEAD: &[u8] = b"QCAT\x01";
@@ -64,12 +64,12 @@ pub(crate) fn name_of(
     format!("{}/{:012}", folder_of(region, history)?, history.copy).parse()
 }
 
-fn pack(catalog: CatalogWorkingCopy) -> std::io::Result<Vec<u8>> {
+fn pack(catalog: CatalogRewriteDraft) -> std::io::Result<Vec<u8>> {
     zstd::bulk::compress(&catalog.encode(), COMPRESSION_LEVEL)
 }
 
-fn unpack(bytes: &[u8]) -> anyhow::Result<CatalogWorkingCopy> {
-    CatalogWorkingCopy::decode(&zstd::decode_all(bytes)?)
+fn unpack(bytes: &[u8]) -> anyhow::Result<CatalogRewriteDraft> {
+    CatalogRewriteDraft::decode(&zstd::decode_all(bytes)?)
         .map_err(|why| anyhow!("the catalog's copy cannot be read: {why}"))
 }
 
@@ -77,7 +77,7 @@ impl CatalogBackup {
     pub(crate) fn encode(
         region: RegionName,
         history: &CatalogTimeline,
-        catalog: CatalogWorkingCopy,
+        catalog: CatalogRewriteDraft,
     ) -> anyhow::Result<Vec<u8>> {
         let copy = CatalogBackup {
             region,
@@ -145,7 +145,7 @@ impl CatalogBackup {
         Ok(copies)
     }
 
-    pub(crate) fn backups(&self) -> anyhow::Result<CatalogWorkingCopy> {
+    pub(crate) fn backups(&self) -> anyhow::Result<CatalogRewriteDraft> {
         unpack(&self.backups)
     }
 
@@ -162,7 +162,7 @@ impl CatalogBackup {
         key.derive(FOR_CATALOG).decrypt(&self.encrypted).is_ok()
     }
 
-    pub(crate) fn open(&self, key: &EncryptionKey) -> anyhow::Result<CatalogWorkingCopy> {
+    pub(crate) fn open(&self, key: &EncryptionKey) -> anyhow::Result<CatalogRewriteDraft> {
         unpack(&key.derive(FOR_CATALOG).decrypt(&self.encrypted)?)
     }
 }

@@ -5,8 +5,8 @@ use std::path::Path;
 use quorate_base::NodeId;
 use quorate_installation::region_setup::make_open_folder;
 use quorate_region::{
-    CachedNodeDirectory, CertificateAuthority, InitialRegionLayout, NodeDirectoryRecord,
-    ProcessIdentity, ProcessRole,
+    AddressAndRevocationRecord, CachedNodeDirectory, CertificateAuthority, InitialRegionLayout,
+    ProcessRole, ProcessTlsIdentity,
 };
 
 /// How far a disaster recovery advances the node directory's version and the join tokens' generations. It must pass any value that
@@ -15,7 +15,7 @@ pub(crate) const GAP: u32 = 1_000;
 
 /// Revokes all earlier join tokens of these nodes and of their hosts' gateways.
 pub(crate) fn revoke_tokens<'a>(
-    directory: &mut NodeDirectoryRecord,
+    directory: &mut AddressAndRevocationRecord,
     nodes: impl IntoIterator<Item = &'a NodeId>,
     gap: u32,
 ) {
@@ -37,7 +37,7 @@ pub(crate) fn directory_in(folder: &Path) -> std::io::Result<CachedNodeDirectory
 pub(crate) fn issue(
     ca: &CertificateAuthority,
     map: &InitialRegionLayout,
-    directory: &NodeDirectoryRecord,
+    directory: &AddressAndRevocationRecord,
     role: ProcessRole,
     file: &Path,
 ) -> anyhow::Result<()> {
@@ -45,5 +45,5 @@ pub(crate) fn issue(
     make_open_folder(folder)?;
     directory_in(folder)?.learn(directory)?;
     let generation = directory.generations(&role.certificate_name()).issued;
-    Ok(ProcessIdentity::issue(ca, map, role, generation)?.save(file)?)
+    Ok(ProcessTlsIdentity::issue(ca, map, role, generation)?.save(file)?)
 }

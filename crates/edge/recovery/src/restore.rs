@@ -14,28 +14,28 @@ use quorate_archive::Archive;
 use quorate_base::{NodeId, RegionName, UnixMillis};
 use quorate_cipher::{Cipher, EncryptionKey};
 use quorate_control::{
-    CatalogWorkingCopy, DIRECTORY_ID, Endpoint, NodeRecord, NodesAwaitedAfterRestore,
+    CatalogRewriteDraft, DIRECTORY_ID, Endpoint, NodeRecord, NodesAwaitedAfterRestore,
 };
 use quorate_floating::find_answering;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::RootKeys;
-use quorate_installation::host_setup::map_hosts;
+use quorate_installation::host_invitation::map_hosts;
 use quorate_installation::layout::DataFolder;
 use quorate_installation::network_settings::EXPOSING_SERVICES;
-use quorate_installation::region_clients::voters;
+use quorate_installation::region_rpc_clients::voters;
 use quorate_installation::region_setup::{
     local_node, make_open_folder, make_own_folder, parse_node, save_map,
 };
 use quorate_network::{ApiAddress, return_foreign_endpoints};
-use quorate_region::{InitialRegionLayout, NodeDirectoryRecord, ProcessRole, write_secret};
+use quorate_region::{AddressAndRevocationRecord, InitialRegionLayout, ProcessRole, write_secret};
 
+use crate::archive_encryption_policy::keys_of_copies;
 use crate::archive_key::FoundingHostSecrets;
-use crate::backup_encryption::keys_of_copies;
-use crate::backup_verify_copy::probe;
+use crate::backup_verify_and_fetch::probe;
 use crate::catalog_backup::{CatalogBackup, choose_histories};
+use crate::catalog_timeline::CatalogTimeline;
 use crate::node_fencing::{GAP, issue, revoke_tokens};
 use crate::service_hooks::{ExpectedResourceRecovery, expected_outcomes};
-use crate::timeline::CatalogTimeline;
 
 const STAGE: &str = "restoring";
 /// The entries that a data folder may contain and still count as empty for a restore.
@@ -89,7 +89,7 @@ pub struct RegionRestoreState {
 
 /// Takes the endpoints' servers away, and the addresses that the restored region lacks. Returns the resources that had those.
 fn reset_endpoints(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     options: &RestoreOptions,
 ) -> anyhow::Result<BTreeSet<String>> {
     catalog.change_all(|open: &mut Endpoint| {
@@ -106,7 +106,7 @@ fn reset_endpoints(
 /// Refuses a catalog whose floating addresses are still in use. The restored region would take one at the original's next failover,
 /// and with it the original's clients.
 async fn ensure_addresses_are_free(
-    catalog: &CatalogWorkingCopy,
+    catalog: &CatalogRewriteDraft,
     config: &InstallationConfig,
 ) -> anyhow::Result<()> {
     const REMEDY: &str = "Stop the original, or give the restored region other floating_addresses";
@@ -150,10 +150,10 @@ impl RegionRestoreState {
 
 struct RegionRestorePlan {
     restoration: RegionRestoreState,
-    catalog: CatalogWorkingCopy,
+    catalog: CatalogRewriteDraft,
     office: FoundingHostSecrets,
     map: InitialRegionLayout,
-    directory: NodeDirectoryRecord,
+    directory: AddressAndRevocationRecord,
 }
 
 /// Recreates the regions whose backups the key decrypts, in an empty data folder. The archive is only read.
@@ -258,7 +258,8 @@ impl RegionRestorePlan {
     ) -> anyhow::Result<RegionRestorePlan> {
         let mut catalog = copy.open(&options.key)?;
         let region = copy.region.clone();
-        let mut directory: NodeDirectoryRecord = catalog.read(DIRECTORY_ID)?.unwrap_or_default();
+        let mut directory: AddressAndRevocationRecord =
+            catalog.read(DIRECTORY_ID)?.unwrap_or_default();
         let former = catalog
             .list::<NodeRecord>()?
             .into_iter()
@@ -413,7 +414,7 @@ mod tests {
         let catalog = &plans[0].catalog;
         let history: CatalogTimeline = catalog.read(CatalogTimeline::ID).unwrap().unwrap();
         assert_eq!(history.owns, [Some(history.id)].into());
-        let directory: NodeDirectoryRecord = catalog.read(DIRECTORY_ID).unwrap().unwrap();
+        let directory: AddressAndRevocationRecord = catalog.read(DIRECTORY_ID).unwrap().unwrap();
         let awaited: NodesAwaitedAfterRestore =
             catalog.read(NodesAwaitedAfterRestore::ID).unwrap().unwrap();
         assert_eq!(awaited.0.len(), 3);

@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_base::{AccountId, RegionName, UnixMillis};
 use quorate_control::{
-    BackupDamage, Catalog, CatalogError, CatalogReplica, CatalogWorkingCopy, DamageRemedy,
+    BackupDamage, Catalog, CatalogError, CatalogReplica, CatalogRewriteDraft, DamagedBackupRemedy,
     NodeLeaseHandle, Record,
 };
 use quorate_region::transport::RpcRouter;
 
-use crate::backup_verify_copy::names;
-use crate::missing_backups::{change, withdraw};
+use crate::archive_reconciliation::{change, withdraw};
+use crate::backup_verify_and_fetch::names;
 use crate::service_hooks::{ListedResourceBackup, listed};
 
 /// The RPC method that verifies a resource's backups now. It takes the resource's kind and name, and returns [`ArchiveScrubResult`].
@@ -135,7 +135,7 @@ impl ArchiveScrubber {
         let is_due = |name: &ObjectName| is_due(name) || known.contains_key(name.as_str());
         // Snapshots share objects, and each is read only once.
         let (mut findings, mut intact) = (ArchiveScrubResult::default(), BTreeSet::new());
-        for backup in listed(&CatalogWorkingCopy::of(self.catalog.view()))?
+        for backup in listed(&CatalogRewriteDraft::of(self.catalog.view()))?
             .into_iter()
             .filter(is_chosen)
         {
@@ -210,7 +210,7 @@ impl ArchiveScrubber {
         why: &str,
         is_known: bool,
     ) -> Result<bool, CatalogError> {
-        let has_it = |draft: &CatalogWorkingCopy| {
+        let has_it = |draft: &CatalogRewriteDraft| {
             let is_same = |it: &ListedResourceBackup| {
                 let (now, then) = (&it.backup.objects, &listed.backup.objects);
                 let is_named = |names: &[String]| names.iter().any(|it| it == name);
@@ -221,7 +221,7 @@ impl ArchiveScrubber {
                 backups.any(|it| it.backup.id == listed.backup.id && is_same(&it)),
             )
         };
-        if !has_it(&CatalogWorkingCopy::of(self.catalog.current_view().await?))? {
+        if !has_it(&CatalogRewriteDraft::of(self.catalog.current_view().await?))? {
             return Ok(false);
         }
         let damage = BackupDamage {
@@ -233,18 +233,18 @@ impl ArchiveScrubber {
         change(&self.catalog, |draft| {
             let mut mended = draft.clone();
             let remedy = listed.service.mend(&mut mended, &listed.backup, &damage)?;
-            if remedy == DamageRemedy::None && is_known {
+            if remedy == DamagedBackupRemedy::None && is_known {
                 return Ok(());
             }
             *draft = mended;
             draft.put(
                 name,
                 &DamagedObject {
-                    is_superseded: remedy != DamageRemedy::None,
+                    is_superseded: remedy != DamagedBackupRemedy::None,
                 },
             );
             match remedy {
-                DamageRemedy::Replacement => {
+                DamagedBackupRemedy::Replacement => {
                     withdraw(draft, listed, &BTreeSet::new(), Some(name), damage.at)
                 }
                 _ => Ok(()),

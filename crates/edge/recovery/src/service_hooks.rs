@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_control::{
-    ArchivedResourceBackup, CatalogError, CatalogWorkingCopy, DiskRollbackCounter, DrainingNode,
-    NodesAwaitedAfterRestore, Record, RecoveryHooks, RegionLink, ResourceRecoveryPlan,
-    ResourceRestoreStage,
+    CatalogError, CatalogRewriteDraft, DiskRollbackCounter, DrainingNode, NodesAwaitedAfterRestore,
+    Record, RecoveryHooks, RegionLink, ResourceRecoveryPlan, ResourceRestoreStage,
+    RestorableBackupSummary,
 };
 
 use quorate_network::{FloatingAddress, PublishedNetworkSettings};
@@ -15,9 +15,9 @@ use crate::archive_key::ArchiveKeysRecord;
 pub(crate) type RecoverableService = &'static dyn RecoveryHooks;
 
 pub(crate) const SERVICES: [RecoverableService; 4] = [
-    &quorate_rds::recovery::InstanceRecoveryHooks,
-    &quorate_aurora::recovery::ClusterRecoveryHooks,
-    &quorate_dynamodb::recovery::TableRecoveryHooks,
+    &quorate_rds::recovery::InstanceDisasterRecovery,
+    &quorate_aurora::recovery::ClusterDisasterRecovery,
+    &quorate_dynamodb::recovery::TableDisasterRecovery,
     &quorate_elasticache::recovery::CacheDisasterRecovery,
 ];
 
@@ -50,7 +50,7 @@ pub struct ListedResourceBackup {
     pub kind: &'static str,
     /// The backup's name, restorable times and archive objects.
     #[serde(flatten)]
-    pub backup: ArchivedResourceBackup,
+    pub backup: RestorableBackupSummary,
     #[serde(skip)]
     pub(crate) service: RecoverableService,
 }
@@ -75,7 +75,7 @@ impl ExpectedResourceRecovery {
     /// The resource's recovery progress.
     pub fn progress(
         &self,
-        catalog: &CatalogWorkingCopy,
+        catalog: &CatalogRewriteDraft,
     ) -> Result<ResourceRestoreStage, CatalogError> {
         let unknown = Ok(ResourceRestoreStage::Failed(None));
         self.service()
@@ -99,7 +99,7 @@ pub(crate) fn expected_outcomes(
 }
 
 /// Removes from a catalog the tables that are not backed up.
-pub(crate) fn drop_local_tables(mut catalog: CatalogWorkingCopy) -> CatalogWorkingCopy {
+pub(crate) fn drop_local_tables(mut catalog: CatalogRewriteDraft) -> CatalogRewriteDraft {
     catalog.drop_tables(&LOCAL_TABLES);
     catalog.drop_tables(&SERVICES.map(RecoveryHooks::local_tables).concat());
     catalog
@@ -107,8 +107,8 @@ pub(crate) fn drop_local_tables(mut catalog: CatalogWorkingCopy) -> CatalogWorki
 
 /// The tables of a catalog that describe the resources' backups in the archive.
 pub(crate) fn backups_of(
-    mut catalog: CatalogWorkingCopy,
-) -> Result<CatalogWorkingCopy, CatalogError> {
+    mut catalog: CatalogRewriteDraft,
+) -> Result<CatalogRewriteDraft, CatalogError> {
     if catalog
         .read::<ArchiveKeysRecord>(ArchiveKeysRecord::ID)?
         .is_some()
@@ -126,7 +126,7 @@ pub(crate) fn backups_of(
 
 /// The backups that a catalog describes.
 pub(crate) fn listed(
-    catalog: &CatalogWorkingCopy,
+    catalog: &CatalogRewriteDraft,
 ) -> Result<Vec<ListedResourceBackup>, CatalogError> {
     let mut all = Vec::new();
     for service in SERVICES {

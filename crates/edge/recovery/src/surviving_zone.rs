@@ -13,16 +13,16 @@ use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_cipher::Cipher;
 use quorate_consensus::VoterNodeAddress;
-use quorate_control::{CatalogWorkingCopy, DIRECTORY_ID, NodeRecord};
+use quorate_control::{CatalogRewriteDraft, DIRECTORY_ID, NodeRecord};
 use quorate_installation::data_key::{RootKeys, unlock_tables};
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_installation::region_setup::{load_ca, load_map, make_own_folder};
-use quorate_region::{NodeDirectoryRecord, ProcessIdentity, ProcessRole};
+use quorate_region::{AddressAndRevocationRecord, ProcessRole, ProcessTlsIdentity};
 
+use crate::catalog_timeline::CatalogTimeline;
 use crate::node_fencing::{GAP, directory_in, issue, revoke_tokens};
 use crate::service_hooks::{ExpectedResourceRecovery, expected_outcomes};
-use crate::timeline::CatalogTimeline;
 
 /// Timeout for checking whether the supposedly lost zones still respond.
 const LIVENESS_WAIT: Duration = Duration::from_secs(3);
@@ -33,9 +33,9 @@ pub struct SurvivingZonePlan {
     root_keys: RootKeys,
     zone: ZoneName,
     survivors: Vec<VoterNodeAddress>,
-    directory: NodeDirectoryRecord,
+    directory: AddressAndRevocationRecord,
     /// The surviving zone's catalog voter, and its copy of the catalog. None if this host does not hold that voter.
-    catalog: Option<(VoterNodeAddress, CatalogWorkingCopy)>,
+    catalog: Option<(VoterNodeAddress, CatalogRewriteDraft)>,
     /// The lost nodes, which are fenced permanently.
     pub lost: BTreeSet<NodeId>,
     /// The expected recovery outcome of each resource; empty on a host without the surviving zone's catalog voter.
@@ -54,7 +54,7 @@ impl SurvivingZonePlan {
             root_keys,
             zone: zone.clone(),
             survivors: Vec::new(),
-            directory: NodeDirectoryRecord::default(),
+            directory: AddressAndRevocationRecord::default(),
             catalog: None,
             lost: BTreeSet::new(),
             resources: Vec::new(),
@@ -71,7 +71,7 @@ impl SurvivingZonePlan {
             "{} has no node of {zone}",
             layout.root().display()
         );
-        let region = GatewayRegionClients::follow(layout, &zone.region())?;
+        let region = GatewayInternalRpcClients::follow(layout, &zone.region())?;
         if let Ok(Ok(sessions)) =
             tokio::time::timeout(LIVENESS_WAIT, region.remote.sessions()).await
         {
@@ -97,7 +97,7 @@ impl SurvivingZonePlan {
 
     async fn add_survivor(&mut self, node: NodeId) -> anyhow::Result<()> {
         let folder = self.layout.node(&node);
-        let identity = ProcessIdentity::load(&folder.join("identity"))?;
+        let identity = ProcessTlsIdentity::load(&folder.join("identity"))?;
         let info = identity
             .map
             .node(&node)
@@ -117,7 +117,7 @@ impl SurvivingZonePlan {
         let log = folder.join("raft");
         let lacks = format!("{node} has no copy of the catalog");
         ensure!(log.exists(), lacks);
-        let read = CatalogWorkingCopy::of_log(&log, &cipher).await;
+        let read = CatalogRewriteDraft::of_log(&log, &cipher).await;
         let mut catalog = read.map_err(|why| {
             anyhow!("the catalog of {node} cannot be read ({why}). Is the node stopped?")
         })?;
@@ -136,7 +136,7 @@ impl SurvivingZonePlan {
         Ok(())
     }
 
-    fn learn(&mut self, directory: NodeDirectoryRecord) {
+    fn learn(&mut self, directory: AddressAndRevocationRecord) {
         if directory.version > self.directory.version {
             self.directory = directory;
         }
@@ -151,7 +151,7 @@ impl SurvivingZonePlan {
             let folder = self.layout.node(&own.node);
             directory_in(&folder)?.learn(&self.directory)?;
             // It must not wait for the lost zones, although they were ahead of it.
-            match std::fs::remove_file(folder.join(crate::stale_quorum_prevention::FILE)) {
+            match std::fs::remove_file(folder.join(crate::lagging_voter_wait::FILE)) {
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                 removed => removed?,
             }

@@ -2,7 +2,7 @@
 
 mod aurora;
 mod backups;
-mod cloudwatch;
+mod cloudwatch_status_metrics;
 mod database_availability;
 mod disk_usage_report;
 mod dynamodb;
@@ -18,7 +18,7 @@ use quorate_base::{RegionName, UnixMillis};
 use quorate_cloudwatch::MetricHistoryClient;
 use quorate_control::RemoteCatalog;
 use quorate_dynamodb::api::ApiCallCounters;
-use quorate_dynamodb::status_report::TableStatusCollector;
+use quorate_dynamodb::operator_table_status::TableStatusCollector;
 use quorate_gateway::front_door::MetricsPage;
 use quorate_gateway::relay::Relay;
 use quorate_metrics::MetricBatch;
@@ -26,7 +26,7 @@ use quorate_metrics::MetricBatch;
 use crate::metrics::health::HealthGaugeSamples;
 use crate::status::{MemberStatusRow, NodeStatus, RegionStatus, region_status};
 
-pub use cloudwatch::record_status;
+pub use cloudwatch_status_metrics::record_status;
 pub use database_availability::ResourceMemberHealth;
 pub use disk_usage_report::{report_disk, report_retired};
 
@@ -142,7 +142,7 @@ impl PrometheusExporter {
         region_families(&mut page, &regions);
         aurora::families(&mut page, &regions);
         dynamodb::families(&mut page, &regions, &self.counters.counts());
-        cloudwatch::families(
+        cloudwatch_status_metrics::families(
             &mut page,
             &self.newest.lock().expect("no holder of the lock panics"),
         );

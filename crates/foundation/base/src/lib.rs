@@ -10,7 +10,7 @@ mod location_names;
 mod maintenance_window;
 mod port_reservation;
 mod random_id;
-mod time;
+mod unix_timestamp;
 
 pub use arn::{AccountId, Arn};
 pub use backoff::Backoff;
@@ -23,4 +23,4 @@ pub use maintenance_window::{
 };
 pub use port_reservation::reserve_loopback_port;
 pub use random_id::new_uuid;
-pub use time::UnixMillis;
+pub use unix_timestamp::UnixMillis;

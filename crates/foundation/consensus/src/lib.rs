@@ -16,7 +16,7 @@ mod host;
 mod lost_log;
 mod memory_state_machine;
 mod offline;
-mod post_restart_election;
+mod restart_election_wait;
 mod single_group_log;
 mod single_group_rpc;
 mod single_group_types;

@@ -294,17 +294,17 @@ fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum DecodeError {
+enum StoredLogDecodeError {
     #[error("this build cannot read format {0:?}")]
     Format(Option<u8>),
     #[error("damaged value: {0}")]
     Damaged(#[from] postcard::DeserializerError<postcard::UnexpectedEnd, !>),
 }
 
-fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StoredLogDecodeError> {
     match bytes.split_first() {
         Some((&FORMAT, rest)) => Ok(postcard::from_bytes(rest)?),
-        other => Err(DecodeError::Format(other.map(|(first, _)| *first))),
+        other => Err(StoredLogDecodeError::Format(other.map(|(first, _)| *first))),
     }
 }
 

@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcError, RpcRouter};
 
 use crate::lost_log::detect_and_rejoin::VoterAdmission;
-use crate::post_restart_election::PostRestartElection;
+use crate::restart_election_wait::RestartElectionVoteBarrier;
 use crate::single_group_types::{Raft, Types, Vote, VoterId, VoterNodeAddress};
 
 /// Pause after an unreachable peer, before the next try.
@@ -32,12 +32,12 @@ const SNAPSHOT: &str = "raft.snapshot";
 /// The factory that gives openraft an RPC client for each peer of a Raft group.
 pub(crate) struct VoterClientFactory {
     pub(crate) caller: Arc<RpcClient>,
-    pub(crate) first_election: Arc<PostRestartElection>,
+    pub(crate) first_election: Arc<RestartElectionVoteBarrier>,
 }
 
 /// The RPC client that sends a Raft group's messages to one other voter.
 pub(crate) struct VoterRpcClient {
-    first_election: Arc<PostRestartElection>,
+    first_election: Arc<RestartElectionVoteBarrier>,
     caller: Arc<RpcClient>,
     id: VoterId,
     voter: VoterNodeAddress,
@@ -144,7 +144,7 @@ impl RaftNetwork<Types> for VoterRpcClient {
 pub(crate) fn route(
     raft: &Raft,
     admission: &VoterAdmission,
-    first_election: Arc<PostRestartElection>,
+    first_election: Arc<RestartElectionVoteBarrier>,
     router: &mut RpcRouter,
 ) {
     let group = raft.clone();
@@ -155,7 +155,7 @@ pub(crate) fn route(
             let (group, first_election) = (group.clone(), first_election.clone());
             let takes_part = part.takes_part();
             let append = async move {
-                let catches_up = PostRestartElection::is_caught_up_by(&rpc);
+                let catches_up = RestartElectionVoteBarrier::is_caught_up_by(&rpc);
                 let answer = group.append_entries(rpc).await;
                 if catches_up && answer.as_ref().is_ok_and(|answer| answer.is_success()) {
                     first_election.end();

@@ -14,7 +14,7 @@ use quorate_region::transport::{RpcClient, RpcRouter};
 
 use crate::lost_log::detect_and_rejoin::VoterAdmission;
 use crate::memory_state_machine::{InMemoryMachineAdapter, InMemoryStateMachine};
-use crate::post_restart_election::PostRestartElection;
+use crate::restart_election_wait::RestartElectionVoteBarrier;
 use crate::single_group_log::SingleGroupLogStore;
 use crate::single_group_rpc::{VoterClientFactory, route};
 use crate::single_group_types::{Raft, VoterId, VoterNodeAddress};
@@ -90,7 +90,7 @@ pub struct SingleGroupVoter {
     raft: Raft,
     own: VoterId,
     admission: VoterAdmission,
-    first_election: Arc<PostRestartElection>,
+    first_election: Arc<RestartElectionVoteBarrier>,
 }
 
 impl SingleGroupVoter {
@@ -125,7 +125,7 @@ impl SingleGroupVoter {
         let admission = VoterAdmission::open(store.clone(), caller.clone(), had_log)
             .map_err(|e| unavailable(&e))?;
         let is_new = store.is_empty().map_err(|e| unavailable(&e))?;
-        let first_election = Arc::new(PostRestartElection::new(!is_new));
+        let first_election = Arc::new(RestartElectionVoteBarrier::new(!is_new));
         let network = VoterClientFactory {
             caller,
             first_election: first_election.clone(),

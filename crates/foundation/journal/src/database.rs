@@ -8,7 +8,7 @@ use std::sync::Arc;
 use fjall::DatabaseBuilder;
 
 use crate::damage::{damage_of, damaged, note_damage};
-use crate::fsync::UnsyncedJournalFiles;
+use crate::fsync_failure_detection::UnsyncedJournalFiles;
 use crate::startup_check::inspect;
 
 /// The number of fjall's background workers. Its first worker does not compact: it puts such a job back, and spins until another

@@ -12,7 +12,8 @@ mod damage;
 mod database;
 pub mod encrypted;
 mod erase;
-mod fsync;
+mod fsync_failure_detection;
+mod live_truncation_check;
 mod metadata_file_check;
 mod oldest_needed_journal;
 mod redirty_pages;
@@ -20,7 +21,6 @@ mod scrub;
 mod startup_check;
 mod sync_mark;
 mod synced_extent;
-mod truncation_check;
 
 pub use damage::{damage_in, note_damage};
 pub use database::{SyncedDatabase, free_bytes};

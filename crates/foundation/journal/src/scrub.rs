@@ -19,12 +19,12 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// The pause after each full chunk, which throttles a scrub to below 100 MB/s.
 const CHUNK_REST: Duration = Duration::from_millis(10);
 
-type OpenDatabases = BTreeMap<PathBuf, Weak<fjall::Database>>;
+type DatabaseScrubRegistry = BTreeMap<PathBuf, Weak<fjall::Database>>;
 
 /// A process-wide registry of open databases. The node decides when to scrub them, but has no direct handle on them.
-static OPEN: Mutex<OpenDatabases> = Mutex::new(BTreeMap::new());
+static OPEN: Mutex<DatabaseScrubRegistry> = Mutex::new(BTreeMap::new());
 
-fn open() -> MutexGuard<'static, OpenDatabases> {
+fn open() -> MutexGuard<'static, DatabaseScrubRegistry> {
     OPEN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 
 use crate::{
-    DataPointKey, MetricBatch, MetricDataPoints, MetricIdentity, MetricSubject, SampleSummary,
+    MetricBatch, MetricDataPoints, MetricIdentity, MetricSubject, PeriodAndWriterKey, SampleSummary,
 };
 
 /// Maximum buffered data points. Beyond it, as when the metrics store is unreachable, further samples are dropped.
@@ -168,7 +168,7 @@ impl MetricRecorder {
                 metric.clone(),
                 MetricDataPoints::of(
                     open.unit,
-                    DataPointKey {
+                    PeriodAndWriterKey {
                         at_s: *at_s,
                         writer: open.writer,
                     },

@@ -11,7 +11,7 @@ use crate::{MetricIdentity, SampleSummary};
 
 /// Identifies a metric's data point by its period, and by the process that recorded its samples.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct DataPointKey {
+pub struct PeriodAndWriterKey {
     /// The start of the period, in Unix seconds.
     pub at_s: u64,
     /// The id of the metrics recorder that wrote the data point.
@@ -24,7 +24,7 @@ pub struct MetricDataPoints {
     /// The CloudWatch unit, as in `Percent`.
     pub unit: String,
     /// The data points, oldest first.
-    pub points: BTreeMap<DataPointKey, SampleSummary>,
+    pub points: BTreeMap<PeriodAndWriterKey, SampleSummary>,
 }
 
 /// The points of some metrics.
@@ -34,7 +34,7 @@ pub struct MetricBatch(pub BTreeMap<MetricIdentity, MetricDataPoints>);
 impl MetricDataPoints {
     /// A series of one point.
     #[must_use]
-    pub fn of(unit: &str, slot: DataPointKey, summary: SampleSummary) -> MetricDataPoints {
+    pub fn of(unit: &str, slot: PeriodAndWriterKey, summary: SampleSummary) -> MetricDataPoints {
         MetricDataPoints {
             unit: unit.to_owned(),
             points: [(slot, summary)].into(),
@@ -51,7 +51,7 @@ impl MetricDataPoints {
     #[must_use]
     pub fn newest(&self) -> MetricDataPoints {
         let points = self.points.range(
-            DataPointKey {
+            PeriodAndWriterKey {
                 at_s: self.newest_s(),
                 writer: 0,
             }..,

@@ -6,7 +6,7 @@ pub struct ConditionKey(pub(crate) &'static str);
 
 /// The prefix of condition keys that end in a user-chosen name, as in `aws:ResourceTag/`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ConditionKeyPrefix(pub(crate) &'static str);
+pub struct TagConditionKeyPrefix(pub(crate) &'static str);
 
 macro_rules! keys {
     ($($module:ident = $service:literal { $($key:ident)* $([$name:ident: $kind:ident = $text:literal])* })*) => {
@@ -25,7 +25,7 @@ macro_rules! keys {
 keys! {
     aws = "aws" {
         TagKeys
-        [RequestTag: ConditionKeyPrefix = "RequestTag/"] [ResourceTag: ConditionKeyPrefix = "ResourceTag/"]
+        [RequestTag: TagConditionKeyPrefix = "RequestTag/"] [ResourceTag: TagConditionKeyPrefix = "ResourceTag/"]
     }
     autoscaling = "application-autoscaling" {
         [ScalableDimension: ConditionKey = "scalable-dimension"]
@@ -49,31 +49,31 @@ keys! {
     fis = "fis" {}
     iam = "iam" {
         PassedToService PermissionsBoundary PolicyARN
-        [ResourceTag: ConditionKeyPrefix = "ResourceTag/"]
+        [ResourceTag: TagConditionKeyPrefix = "ResourceTag/"]
     }
     kms = "kms" {
         BypassPolicyLockoutSafetyCheck CallerAccount CustomerMasterKeySpec CustomerMasterKeyUsage EncryptionAlgorithm
         EncryptionContextKeys GrantConstraintType GranteePrincipal GrantIsForAWSResource GrantOperations KeyOrigin
         KeySpec KeyUsage MultiRegion PolicyName ReEncryptOnSameKey RequestAlias ResourceAliases RetiringPrincipal
         RotationPeriodInDays ScheduleKeyDeletionPendingWindowInDays ViaService
-        [EncryptionContext: ConditionKeyPrefix = "EncryptionContext:"]
+        [EncryptionContext: TagConditionKeyPrefix = "EncryptionContext:"]
     }
     quorate = "quorate" {}
     pi = "pi" { Dimensions }
     rds = "rds" {
         BackupTarget CopyOptionGroup DatabaseClass DatabaseEngine DatabaseName EndpointType ManageMasterUserPassword
         MultiAz Piops PubliclyAccessible StorageEncrypted StorageSize TagsFromRequest Vpc VpcNetworkingEnabled
-        [ClusterPgTag: ConditionKeyPrefix = "cluster-pg-tag/"] [ClusterSnapshotTag: ConditionKeyPrefix = "cluster-snapshot-tag/"]
-        [ClusterTag: ConditionKeyPrefix = "cluster-tag/"] [DbTag: ConditionKeyPrefix = "db-tag/"] [EsTag: ConditionKeyPrefix = "es-tag/"]
-        [OgTag: ConditionKeyPrefix = "og-tag/"] [PgTag: ConditionKeyPrefix = "pg-tag/"] [ReqTag: ConditionKeyPrefix = "req-tag/"]
-        [SnapshotTag: ConditionKeyPrefix = "snapshot-tag/"] [SubgrpTag: ConditionKeyPrefix = "subgrp-tag/"]
+        [ClusterPgTag: TagConditionKeyPrefix = "cluster-pg-tag/"] [ClusterSnapshotTag: TagConditionKeyPrefix = "cluster-snapshot-tag/"]
+        [ClusterTag: TagConditionKeyPrefix = "cluster-tag/"] [DbTag: TagConditionKeyPrefix = "db-tag/"] [EsTag: TagConditionKeyPrefix = "es-tag/"]
+        [OgTag: TagConditionKeyPrefix = "og-tag/"] [PgTag: TagConditionKeyPrefix = "pg-tag/"] [ReqTag: TagConditionKeyPrefix = "req-tag/"]
+        [SnapshotTag: TagConditionKeyPrefix = "snapshot-tag/"] [SubgrpTag: TagConditionKeyPrefix = "subgrp-tag/"]
     }
     rds_data = "rds-data" {}
     rds_db = "rds-db" {}
     secretsmanager = "secretsmanager" {
         Description ForceDeleteWithoutRecovery KmsKeyArn KmsKeyId ModifyRotationRules Name RecoveryWindowInDays
         RotateImmediately SecretId VersionId VersionStage
-        [ResourceTag: ConditionKeyPrefix = "ResourceTag/"]
+        [ResourceTag: TagConditionKeyPrefix = "ResourceTag/"]
     }
     sts = "sts" { ExternalId RoleSessionName SourceIdentity TransitiveTagKeys }
 }

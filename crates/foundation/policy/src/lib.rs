@@ -24,6 +24,6 @@ pub use document::{MalformedPolicy, Policy, PolicyDocumentKind};
 pub use evaluation_inputs::{CallerPermissions, GlobalConditionContext, NamedPolicy, Principal};
 pub use pattern::is_like;
 pub use required_permission::{
-    CallerAllowRequirement, OwnerDataToFetch, RequiredContextLevel, RequiredPermission,
-    ServiceRole, ServiceRoleExemption,
+    CallerAllowRequirement, OwnerDataToFetch, PermissionViaServiceRole, RequiredContextLevel,
+    RequiredPermission, ServiceRole,
 };

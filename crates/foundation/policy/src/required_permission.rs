@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::condition_keys::{ConditionKey, ConditionKeyPrefix, aws};
+use crate::condition_keys::{ConditionKey, TagConditionKeyPrefix, aws};
 use crate::document::{Policy, PolicyDocumentKind};
 
 /// The parts of a call's IAM request context whose values are unknown, because the service cannot supply them.
@@ -73,7 +73,7 @@ pub struct ServiceRole {
 
 /// How a service's role can spare the caller a permission. Either way the role must exist, and trust the service.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ServiceRoleExemption {
+pub enum PermissionViaServiceRole {
     /// The role must have the permission.
     IfAllowed(ServiceRole),
     /// The service itself has the permission.
@@ -104,7 +104,7 @@ pub struct RequiredPermission {
     pub region: Option<String>,
     /// The role that uses this permission in place of the caller, as at AWS.
     #[serde(skip)]
-    pub delegation: Option<Arc<ServiceRoleExemption>>,
+    pub delegation: Option<Arc<PermissionViaServiceRole>>,
     /// A warning about the policy document that the call brings.
     #[serde(skip)]
     pub warning: Option<String>,
@@ -170,7 +170,7 @@ impl RequiredPermission {
 
     /// Lets a service's role spare the caller this permission.
     #[must_use]
-    pub fn delegated(self, delegation: Option<ServiceRoleExemption>) -> RequiredPermission {
+    pub fn delegated(self, delegation: Option<PermissionViaServiceRole>) -> RequiredPermission {
         RequiredPermission {
             delegation: delegation.map(Arc::new),
             ..self
@@ -221,7 +221,7 @@ impl RequiredPermission {
     #[must_use]
     pub fn tags(
         mut self,
-        prefix: ConditionKeyPrefix,
+        prefix: TagConditionKeyPrefix,
         tags: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
     ) -> RequiredPermission {
         for (name, value) in tags {
@@ -257,7 +257,7 @@ impl RequiredPermission {
     /// Gives a resource that the call creates the request's tags, under `aws:ResourceTag` or a service's own prefix, as AWS does. A
     /// resource of the same name that exists keeps its own.
     #[must_use]
-    pub fn created_with_request_tags(self, prefix: ConditionKeyPrefix) -> RequiredPermission {
+    pub fn created_with_request_tags(self, prefix: TagConditionKeyPrefix) -> RequiredPermission {
         if self.keys.iter().any(|(name, _)| name.starts_with(prefix.0)) {
             return self;
         }

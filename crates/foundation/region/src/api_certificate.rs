@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use quorate_base::UnixMillis;
 
 use crate::transport::{RpcClient, RpcError, RpcRouter};
-use crate::{NodeContactInfo, ProcessIdentity};
+use crate::{NodeContactInfo, ProcessTlsIdentity};
 
 const METHOD: &str = "region.api_certificate";
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -39,7 +39,7 @@ pub fn is_signable(name: &str) -> bool {
         || (is_host && !name.ends_with('.') && !name.to_ascii_lowercase().ends_with(RESERVED))
 }
 
-fn issue(identity: &ProcessIdentity, names: Vec<String>) -> Result<ApiCertificate, String> {
+fn issue(identity: &ProcessTlsIdentity, names: Vec<String>) -> Result<ApiCertificate, String> {
     if names.len() > NAMES_MAX || !names.iter().all(|name| is_signable(name)) {
         return Err(format!(
             "a certificate takes at most {NAMES_MAX} host names or addresses, and none below {RESERVED}"
@@ -64,7 +64,7 @@ fn issue(identity: &ProcessIdentity, names: Vec<String>) -> Result<ApiCertificat
 }
 
 /// Registers the RPC handler by which a node issues API certificates to its region's processes.
-pub fn route(identity: ProcessIdentity, router: &mut RpcRouter) {
+pub fn route(identity: ProcessTlsIdentity, router: &mut RpcRouter) {
     router.on(METHOD, move |_, names| {
         std::future::ready(issue(&identity, names))
     });

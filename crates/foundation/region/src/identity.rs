@@ -59,7 +59,7 @@ impl ProcessRole {
 
 /// A process's identity in a region: its role, certificate and private key.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct ProcessIdentity {
+pub struct ProcessTlsIdentity {
     /// The process's role.
     pub role: ProcessRole,
     /// The region's name and its initial nodes.
@@ -73,14 +73,14 @@ pub struct ProcessIdentity {
     pub generation: u32,
     /// The identity of the host's gateway and the host's configuration, if this comes from a join token that sets up a whole host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub host: Option<Box<HostGatewayAndConfig>>,
+    pub host: Option<Box<HostJoinTokenExtras>>,
 }
 
 /// The parts that a host needs beside its node's identity.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct HostGatewayAndConfig {
+pub struct HostJoinTokenExtras {
     /// The identity of the host's gateway.
-    pub gateway: ProcessIdentity,
+    pub gateway: ProcessTlsIdentity,
     /// The text of the host's configuration file.
     pub config: String,
 }
@@ -108,7 +108,7 @@ pub enum IdentityError {
 #[derive(Clone)]
 pub struct JoinToken(pub String);
 
-impl ProcessIdentity {
+impl ProcessTlsIdentity {
     /// Makes the first identity of a node.
     ///
     /// # Errors
@@ -117,8 +117,8 @@ impl ProcessIdentity {
         ca: &CertificateAuthority,
         map: &InitialRegionLayout,
         node: &NodeId,
-    ) -> Result<ProcessIdentity, CaError> {
-        ProcessIdentity::issue(ca, map, ProcessRole::Node(node.clone()), 0)
+    ) -> Result<ProcessTlsIdentity, CaError> {
+        ProcessTlsIdentity::issue(ca, map, ProcessRole::Node(node.clone()), 0)
     }
 
     /// Makes the first identity of a gateway.
@@ -129,8 +129,8 @@ impl ProcessIdentity {
         ca: &CertificateAuthority,
         map: &InitialRegionLayout,
         name: &str,
-    ) -> Result<ProcessIdentity, CaError> {
-        ProcessIdentity::issue(ca, map, ProcessRole::Gateway(name.to_owned()), 0)
+    ) -> Result<ProcessTlsIdentity, CaError> {
+        ProcessTlsIdentity::issue(ca, map, ProcessRole::Gateway(name.to_owned()), 0)
     }
 
     /// Issues an identity for a process, with this generation of its join token.
@@ -142,7 +142,7 @@ impl ProcessIdentity {
         map: &InitialRegionLayout,
         role: ProcessRole,
         generation: u32,
-    ) -> Result<ProcessIdentity, CaError> {
+    ) -> Result<ProcessTlsIdentity, CaError> {
         let engine_authority = match &role {
             ProcessRole::Node(node) => Some(ca.intermediate(&format!("Quorate {node} engines"))?),
             ProcessRole::Gateway(_) | ProcessRole::Neighbour(_) => None,
@@ -158,7 +158,7 @@ impl ProcessIdentity {
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
         let (certificate_pem, key_pem) = ca.issue(&own, names, usages)?;
-        Ok(ProcessIdentity {
+        Ok(ProcessTlsIdentity {
             role,
             map: map.clone(),
             root_pem: ca.certificate_pem.clone(),
@@ -197,7 +197,7 @@ impl ProcessIdentity {
     ///
     /// # Errors
     /// `Malformed` when the text is not a valid token.
-    pub fn from_token(token: &str) -> Result<ProcessIdentity, IdentityError> {
+    pub fn from_token(token: &str) -> Result<ProcessTlsIdentity, IdentityError> {
         let malformed = |why: &str| IdentityError::Malformed(why.to_owned());
         let text = token.trim().strip_prefix(TOKEN_PREFIX).ok_or_else(|| {
             malformed(
@@ -222,15 +222,15 @@ impl ProcessIdentity {
     ///
     /// # Errors
     /// `File` when it cannot be read, `Malformed` when it is no identity.
-    pub fn load(path: &Path) -> Result<ProcessIdentity, IdentityError> {
+    pub fn load(path: &Path) -> Result<ProcessTlsIdentity, IdentityError> {
         let text = std::fs::read_to_string(path).map_err(|source| file_error(path, source))?;
-        ProcessIdentity::from_token(&text)
+        ProcessTlsIdentity::from_token(&text)
     }
 }
 
-impl std::fmt::Debug for ProcessIdentity {
+impl std::fmt::Debug for ProcessTlsIdentity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ProcessIdentity")
+        f.debug_struct("ProcessTlsIdentity")
             .field("role", &self.role)
             .finish_non_exhaustive()
     }

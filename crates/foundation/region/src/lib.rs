@@ -14,8 +14,10 @@ pub mod transport;
 
 pub use ca::{CaError, CertificateAuthority};
 pub use engine_tls::{EngineCertificateIssuer, IssuedCertificate};
-pub use identity::{HostGatewayAndConfig, IdentityError, JoinToken, ProcessIdentity, ProcessRole};
+pub use identity::{
+    HostJoinTokenExtras, IdentityError, JoinToken, ProcessRole, ProcessTlsIdentity,
+};
 pub use initial_layout::{InitialRegionLayout, NodeContactInfo};
-pub use node_directory::{CachedNodeDirectory, JoinTokenGenerations, NodeDirectoryRecord};
+pub use node_directory::{AddressAndRevocationRecord, CachedNodeDirectory, JoinTokenGenerations};
 pub use replication_ca::ReplicationCa;
 pub use secret_file::write_secret;

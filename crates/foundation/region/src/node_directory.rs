@@ -34,7 +34,7 @@ pub struct JoinTokenGenerations {
 
 /// A region's record of the node address changes and certificate revocations since its join tokens were issued.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeDirectoryRecord {
+pub struct AddressAndRevocationRecord {
     /// Incremented by each change of the node addresses or certificate revocations.
     pub version: u64,
     /// The nodes' RPC addresses. An unlisted node is at the address that it had when the join token was issued.
@@ -44,7 +44,7 @@ pub struct NodeDirectoryRecord {
     pub processes: BTreeMap<String, JoinTokenGenerations>,
 }
 
-impl NodeDirectoryRecord {
+impl AddressAndRevocationRecord {
     /// The newest issued and the oldest accepted generation of a process's join token.
     #[must_use]
     pub fn generations(&self, process: &str) -> JoinTokenGenerations {
@@ -89,7 +89,7 @@ fn holder(certificate: &CertificateDer<'_>) -> Option<(String, u32)> {
 /// One process's cached copy of the directory of node addresses and revocations. Cheap to clone.
 #[derive(Clone)]
 pub struct CachedNodeDirectory {
-    known: Arc<watch::Sender<NodeDirectoryRecord>>,
+    known: Arc<watch::Sender<AddressAndRevocationRecord>>,
     file: Arc<Mutex<Option<PathBuf>>>,
 }
 
@@ -124,7 +124,7 @@ impl CachedNodeDirectory {
     ///
     /// # Errors
     /// When it cannot be written to its file.
-    pub fn learn(&self, directory: &NodeDirectoryRecord) -> std::io::Result<()> {
+    pub fn learn(&self, directory: &AddressAndRevocationRecord) -> std::io::Result<()> {
         let file = self.file.lock().expect("no holder panics");
         if !self.take_over(directory.clone()) {
             return Ok(());
@@ -135,13 +135,13 @@ impl CachedNodeDirectory {
         // Overwrite the saved addresses and revocations only if they are older: another process may have saved a newer version
         // meanwhile.
         replace_secret(file, &serde_json::to_vec(directory)?, |present| {
-            serde_json::from_slice(present).map_or(true, |kept: NodeDirectoryRecord| {
+            serde_json::from_slice(present).map_or(true, |kept: AddressAndRevocationRecord| {
                 directory.version > kept.version
             })
         })
     }
 
-    fn take_over(&self, directory: NodeDirectoryRecord) -> bool {
+    fn take_over(&self, directory: AddressAndRevocationRecord) -> bool {
         self.known.send_if_modified(|known| {
             let newer = directory.version > known.version;
             if newer {
@@ -153,7 +153,7 @@ impl CachedNodeDirectory {
 
     /// The currently known node addresses and certificate revocations.
     #[must_use]
-    pub fn current(&self) -> NodeDirectoryRecord {
+    pub fn current(&self) -> AddressAndRevocationRecord {
         self.known.borrow().clone()
     }
 
@@ -184,10 +184,10 @@ mod tests {
 
     use super::*;
     use crate::{
-        CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity, ProcessRole,
+        CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessRole, ProcessTlsIdentity,
     };
 
-    fn certificate(identity: &ProcessIdentity) -> CertificateDer<'static> {
+    fn certificate(identity: &ProcessTlsIdentity) -> CertificateDer<'static> {
         CertificateDer::from_pem_slice(identity.certificate_pem.as_bytes()).unwrap()
     }
 
@@ -210,10 +210,11 @@ mod tests {
         ];
         for role in roles {
             let name = role.certificate_name();
-            let issue =
-                |generation| ProcessIdentity::issue(&ca, &map, role.clone(), generation).unwrap();
+            let issue = |generation| {
+                ProcessTlsIdentity::issue(&ca, &map, role.clone(), generation).unwrap()
+            };
             let [first, second] = [0, 1].map(|generation| certificate(&issue(generation)));
-            let mut directory = NodeDirectoryRecord::default();
+            let mut directory = AddressAndRevocationRecord::default();
             assert!(directory.accepts(&first) && directory.accepts(&second));
             let generations = JoinTokenGenerations {
                 issued: 1,
@@ -229,9 +230,9 @@ mod tests {
     fn what_is_learned_is_kept_and_never_goes_back() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("directory");
-        let of_version = |version| NodeDirectoryRecord {
+        let of_version = |version| AddressAndRevocationRecord {
             version,
-            ..NodeDirectoryRecord::default()
+            ..AddressAndRevocationRecord::default()
         };
         let known = CachedNodeDirectory::default();
         known.keep_in(file.clone()).unwrap();
@@ -255,9 +256,9 @@ mod tests {
                     let known = CachedNodeDirectory::default();
                     known.keep_in(file).unwrap();
                     for version in (first..200).step_by(4) {
-                        let directory = NodeDirectoryRecord {
+                        let directory = AddressAndRevocationRecord {
                             version,
-                            ..NodeDirectoryRecord::default()
+                            ..AddressAndRevocationRecord::default()
                         };
                         known.learn(&directory).unwrap();
                     }

@@ -13,7 +13,7 @@ use quorate_region::transport::{
     AuthenticatedRpcCaller, RpcClient, RpcError, RpcRouter, RpcServer,
 };
 use quorate_region::{
-    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity, ProcessRole,
+    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessRole, ProcessTlsIdentity,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,15 +35,19 @@ fn region() -> (InitialRegionLayout, NodeId) {
     )
 }
 
-async fn start(identity: &ProcessIdentity) -> SocketAddr {
+async fn start(identity: &ProcessTlsIdentity) -> SocketAddr {
     start_with(identity, RpcRouter::default()).await
 }
 
-async fn start_with(identity: &ProcessIdentity, router: RpcRouter) -> SocketAddr {
+async fn start_with(identity: &ProcessTlsIdentity, router: RpcRouter) -> SocketAddr {
     start_at("127.0.0.1:0".parse().unwrap(), identity, router).await
 }
 
-async fn start_at(at: SocketAddr, identity: &ProcessIdentity, mut router: RpcRouter) -> SocketAddr {
+async fn start_at(
+    at: SocketAddr,
+    identity: &ProcessTlsIdentity,
+    mut router: RpcRouter,
+) -> SocketAddr {
     let listener = std::net::TcpListener::bind(at).unwrap();
     let address = listener.local_addr().unwrap();
     drop(listener);
@@ -66,11 +70,12 @@ async fn start_at(at: SocketAddr, identity: &ProcessIdentity, mut router: RpcRou
 async fn processes_of_a_region_call_each_other() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessTlsIdentity::for_node(&ca, &map, &node).unwrap();
     let address = start(&identity).await;
 
-    let gateway = ProcessIdentity::for_gateway(&ca, &map, "gateway-1").unwrap();
-    let caller = RpcClient::new(&ProcessIdentity::from_token(&gateway.token().0).unwrap()).unwrap();
+    let gateway = ProcessTlsIdentity::for_gateway(&ca, &map, "gateway-1").unwrap();
+    let caller =
+        RpcClient::new(&ProcessTlsIdentity::from_token(&gateway.token().0).unwrap()).unwrap();
     let answer: u64 = caller
         .call(&node, address, "double", &21_u64, TIMEOUT)
         .await
@@ -103,11 +108,11 @@ async fn processes_of_a_region_call_each_other() {
 async fn a_process_without_the_regions_certificate_gets_nothing() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessTlsIdentity::for_node(&ca, &map, &node).unwrap();
     let address = start(&identity).await;
 
     let other_ca = CertificateAuthority::create(&map.region).unwrap();
-    let stranger = ProcessIdentity::for_node(&other_ca, &map, &node).unwrap();
+    let stranger = ProcessTlsIdentity::for_node(&other_ca, &map, &node).unwrap();
     let caller = RpcClient::new(&stranger).unwrap();
     assert!(
         caller
@@ -121,7 +126,7 @@ async fn a_process_without_the_regions_certificate_gets_nothing() {
         region: "eu-west-1".parse().unwrap(),
         ..map.clone()
     };
-    let foreign = ProcessIdentity::for_gateway(&ca, &elsewhere, "gateway-1").unwrap();
+    let foreign = ProcessTlsIdentity::for_gateway(&ca, &elsewhere, "gateway-1").unwrap();
     let caller = RpcClient::new(&foreign).unwrap();
     assert!(
         caller
@@ -141,13 +146,13 @@ async fn a_neighbour_gets_only_what_is_offered_to_neighbours() {
     });
     router.offer_to_neighbours("whence");
     let address = start_with(
-        &ProcessIdentity::for_node(&ca, &map, &node).unwrap(),
+        &ProcessTlsIdentity::for_node(&ca, &map, &node).unwrap(),
         router,
     )
     .await;
     let other: RegionName = "eu-west-1".parse().unwrap();
     let caller = RpcClient::new(
-        &ProcessIdentity::issue(&ca, &map, ProcessRole::Neighbour(other.clone()), 1).unwrap(),
+        &ProcessTlsIdentity::issue(&ca, &map, ProcessRole::Neighbour(other.clone()), 1).unwrap(),
     )
     .unwrap();
     assert_eq!(
@@ -167,10 +172,10 @@ async fn a_neighbour_gets_only_what_is_offered_to_neighbours() {
 fn a_damaged_token_is_refused_and_shows_nothing() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessTlsIdentity::for_node(&ca, &map, &node).unwrap();
     let token = identity.token().0;
-    assert!(ProcessIdentity::from_token(&token[..token.len() / 2]).is_err());
-    assert!(ProcessIdentity::from_token("hello").is_err());
+    assert!(ProcessTlsIdentity::from_token(&token[..token.len() / 2]).is_err());
+    assert!(ProcessTlsIdentity::from_token("hello").is_err());
     assert!(!format!("{identity:?}").contains("PRIVATE"));
 }
 
@@ -181,7 +186,7 @@ fn an_identity_file_is_for_its_owner_alone() {
     let ca = CertificateAuthority::create(&map.region).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("identity");
-    ProcessIdentity::for_node(&ca, &map, &node)
+    ProcessTlsIdentity::for_node(&ca, &map, &node)
         .unwrap()
         .save(&path)
         .unwrap();
@@ -189,7 +194,7 @@ fn an_identity_file_is_for_its_owner_alone() {
         std::fs::metadata(&path).unwrap().permissions().mode() & 0o777,
         0o600
     );
-    assert_eq!(ProcessIdentity::load(&path).unwrap().map, map);
+    assert_eq!(ProcessTlsIdentity::load(&path).unwrap().map, map);
 }
 
 /// Starts a node with `router`'s methods besides the usual test methods. Returns its id, an RPC client of its region, and its
@@ -197,7 +202,7 @@ fn an_identity_file_is_for_its_owner_alone() {
 async fn pair(router: RpcRouter) -> (NodeId, RpcClient, SocketAddr) {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessTlsIdentity::for_node(&ca, &map, &node).unwrap();
     let address = start_with(&identity, router).await;
     (node, RpcClient::new(&identity).unwrap(), address)
 }
@@ -240,8 +245,8 @@ async fn calls_on_one_connection_do_not_wait_for_each_other() {
 
 #[tokio::test]
 async fn a_call_that_nobody_waits_for_is_ended_there() {
-    struct CallCountDropGuard(Arc<AtomicUsize>);
-    impl Drop for CallCountDropGuard {
+    struct TestHandlerDropCounter(Arc<AtomicUsize>);
+    impl Drop for TestHandlerDropCounter {
         fn drop(&mut self) {
             self.0.fetch_sub(1, Ordering::SeqCst);
         }
@@ -251,7 +256,7 @@ async fn a_call_that_nobody_waits_for_is_ended_there() {
     let counted = running.clone();
     router.on("never", move |_: AuthenticatedRpcCaller, (): ()| {
         counted.fetch_add(1, Ordering::SeqCst);
-        let held = CallCountDropGuard(counted.clone());
+        let held = TestHandlerDropCounter(counted.clone());
         async move {
             let _held = held;
             std::future::pending::<Result<(), String>>().await
@@ -304,7 +309,7 @@ async fn an_answer_that_will_not_come_is_not_waited_for() {
 async fn a_connection_that_broke_is_made_again() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessTlsIdentity::for_node(&ca, &map, &node).unwrap();
     let (process, address) = process(&identity, "127.0.0.1:0".parse().unwrap()).await;
     let caller = RpcClient::new(&identity).unwrap();
     let double = async || {
@@ -322,7 +327,7 @@ async fn a_connection_that_broke_is_made_again() {
 
 /// Starts a test node on its own tokio runtime. Dropping the runtime closes all of the node's connections, as a process exit does.
 async fn process(
-    identity: &ProcessIdentity,
+    identity: &ProcessTlsIdentity,
     at: SocketAddr,
 ) -> (tokio::runtime::Runtime, SocketAddr) {
     let runtime = tokio::runtime::Builder::new_multi_thread()

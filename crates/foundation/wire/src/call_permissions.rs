@@ -7,9 +7,9 @@ use http::StatusCode;
 
 use quorate_base::{BoxedFuture, RegionName};
 pub use quorate_policy::{
-    AllowedResources, CallerAllowRequirement, MalformedPolicy, OwnerDataToFetch, Policy,
-    PolicyDocumentKind as PolicyKind, RequiredContextLevel, RequiredPermission, ServiceRole,
-    ServiceRoleExemption, condition_keys,
+    AllowedResources, CallerAllowRequirement, MalformedPolicy, OwnerDataToFetch,
+    PermissionViaServiceRole, Policy, PolicyDocumentKind as PolicyKind, RequiredContextLevel,
+    RequiredPermission, ServiceRole, condition_keys,
 };
 
 use crate::error::{ApiRequestRejection, UNAVAILABLE};
@@ -73,7 +73,7 @@ impl AuditedOperation {
 }
 
 /// All permissions that a call needs, or the error to return to its caller.
-pub type PermissionsFuture<'a> =
+pub type RequiredPermissionsFuture<'a> =
     BoxedFuture<'a, Result<Vec<RequiredPermission>, ApiRequestRejection>>;
 
 /// The part of `x-amz-target` after its last dot.
@@ -146,5 +146,5 @@ pub trait ResourceIamContextLookup: Send + Sync {
         &'a self,
         from: &'a RegionName,
         need: RequiredPermission,
-    ) -> PermissionsFuture<'a>;
+    ) -> RequiredPermissionsFuture<'a>;
 }

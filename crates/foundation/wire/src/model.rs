@@ -104,7 +104,7 @@ macro_rules! input {
         impl $crate::framework::Input for Input {
             const REFUSED: &'static [(&'static str, &'static str)] = &[$(($refused, $remedy)),*];
 
-            fn take(given: &mut $crate::framework::RawParameters) -> Result<Input, $crate::framework::ApiCallError> {
+            fn take(given: &mut $crate::framework::UnparsedJsonParameters) -> Result<Input, $crate::framework::ApiHandlerError> {
                 Ok(Input { $($field: given.take($name)?,)* })
             }
         }

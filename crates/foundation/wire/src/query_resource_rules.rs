@@ -41,7 +41,7 @@ pub fn mentions<'a, Kind: Copy>(
 pub fn with_request_tags(
     needs: Vec<RequiredPermission>,
     service: &str,
-    own_prefix: Option<condition_keys::ConditionKeyPrefix>,
+    own_prefix: Option<condition_keys::TagConditionKeyPrefix>,
     action: &OperationMetadata,
     params: &QueryParams<'_>,
 ) -> Result<Vec<RequiredPermission>, ParameterError> {

@@ -8,7 +8,7 @@ use http::{HeaderValue, Response, StatusCode};
 use quorate_base::{AccountId, RegionName};
 
 use crate::call_permissions::{
-    AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
+    AuditedOperation, RequiredContextLevel, RequiredPermission, RequiredPermissionsFuture,
 };
 use crate::error::ApiRequestRejection;
 use crate::model::OperationEnum;
@@ -144,7 +144,7 @@ impl<A: QueryServiceSpec> AwsService for QueryDispatcher<A> {
         &'a self,
         call: &'a AuthenticatedApiCall,
         depth: RequiredContextLevel,
-    ) -> PermissionsFuture<'a> {
+    ) -> RequiredPermissionsFuture<'a> {
         let needs = async move {
             let form = Self::form(call)?;
             A::needs(self.parse_call(call, &form)?, depth).await

@@ -10,7 +10,8 @@ use http::{HeaderMap, Method, Response};
 use quorate_base::{AccountId, RegionName};
 
 use crate::call_permissions::{
-    AllowedResources, AuditedOperation, PermissionsFuture, RequiredContextLevel, target_operation,
+    AllowedResources, AuditedOperation, RequiredContextLevel, RequiredPermissionsFuture,
+    target_operation,
 };
 
 /// One AWS API request whose signature the gateway has already verified.
@@ -111,7 +112,7 @@ pub trait AwsService: Send + Sync {
         &'a self,
         _call: &'a AuthenticatedApiCall,
         _depth: RequiredContextLevel,
-    ) -> PermissionsFuture<'a> {
+    ) -> RequiredPermissionsFuture<'a> {
         Box::pin(std::future::ready(Ok(Vec::new())))
     }
 

@@ -3,7 +3,7 @@
 
 mod clients;
 mod report;
-mod table;
+mod table_access_trait;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::fault::{DrillFaultInjector, DrillFaultKind};
 use crate::verdict::TimelineCallback;
 
 pub use report::DynamoDbVerdict;
-pub use table::{CallOutcome, DrillTable, ReadConsistency};
+pub use table_access_trait::{CallOutcome, DrillTable, ReadConsistency};
 
 use clients::RunningTableClients;
 use report::DynamoDbPhaseStartTimes;

@@ -20,7 +20,7 @@ use crate::fault::{DrillFaultInjector, DrillFaultKind};
 use crate::region::BoxedFuture;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, TimelineCallback, seconds};
 
-pub use database::PolledSqlTable;
+pub use database::DrillHeartbeatTable;
 
 /// Pause of a client between two requests.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -34,7 +34,7 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(10);
 const FAILURES_REPORTED_MAX: usize = 10;
 
 /// A resource, such as a table or a DB instance, to which a drill's client sends requests in a loop.
-pub trait DrillRequestTarget: Send + Sync {
+pub trait DrillWorkloadResource: Send + Sync {
     /// The resource's kind, as in `instance`.
     fn name(&self) -> &str;
 
@@ -146,7 +146,7 @@ impl fmt::Display for FalseFailoverVerdict {
 /// When the drill could not be run: a region that does not say who leads, a zone that cannot be paused.
 pub async fn run_calm(
     region: &dyn FalseFailoverRegion,
-    resources: Vec<Arc<dyn DrillRequestTarget>>,
+    resources: Vec<Arc<dyn DrillWorkloadResource>>,
     faults: &dyn DrillFaultInjector,
     lasts: Duration,
     on_progress: &TimelineCallback,
@@ -237,7 +237,7 @@ struct PollingClients {
 }
 
 impl PollingClients {
-    fn start(resources: Vec<Arc<dyn DrillRequestTarget>>, start: Instant) -> PollingClients {
+    fn start(resources: Vec<Arc<dyn DrillWorkloadResource>>, start: Instant) -> PollingClients {
         let stop = watch::Sender::new(false);
         let mut working = JoinSet::new();
         for resource in resources {

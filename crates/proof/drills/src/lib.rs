@@ -4,12 +4,12 @@
 //! killed: whoever runs a drill brings a [`DrillRegion`] and a [`DrillFaultInjector`].
 
 mod auto_scaling;
+mod cross_region_promotion;
 mod database_target;
 mod dynamodb;
 mod false_failover;
 mod fault;
 mod global_table;
-mod lost_region;
 mod memcached_ledger;
 mod multi_az;
 mod mysql_ledger;
@@ -21,30 +21,30 @@ mod verdict;
 mod workload;
 
 pub use auto_scaling::{AutoScalingVerdict, run_scaling};
+pub use cross_region_promotion::{RegionLossImpact, RegionLossTarget, run_lost_region};
 pub use database_target::{DatabaseTarget, DrillEngine};
 pub use dynamodb::{
     CallOutcome, DrillTable, DynamoDbDrillConfig, DynamoDbVerdict, ReadConsistency, run_dynamodb,
 };
 pub use false_failover::{
-    DrillRequestTarget, FalseFailoverRegion, FalseFailoverVerdict, PolledSqlTable, RequestTally,
-    run_calm,
+    DrillHeartbeatTable, DrillWorkloadResource, FalseFailoverRegion, FalseFailoverVerdict,
+    RequestTally, run_calm,
 };
 pub use fault::{DrillFaultInjector, DrillFaultKind};
 pub use global_table::{DrillGlobalTable, GlobalTableDrillConfig, GlobalTableVerdict, run_global};
-pub use lost_region::{RegionLossImpact, RegionLossTarget, run_lost_region};
 pub use memcached_ledger::MemcachedLedger;
 pub use multi_az::{MultiAzDrillConfig, run_multi_az};
 pub use mysql_ledger::MysqlLedger;
 pub use postgres_ledger::PostgresLedger;
 pub use prove::{
-    AllowedDataLoss, COLUMNS, ProbedWriteTarget, ProveResults, ProveScenario, RunningFaultTrial,
+    AllowedDataLoss, COLUMNS, IndependentWriteUnit, ProveResults, ProveScenario, RunningFaultTrial,
     ScenarioMeasurements, ScenarioReport, ScenarioVerdict, ServiceGuarantees,
-    WriteAvailabilityGuarantee,
+    WriteAvailabilityDuringFault,
 };
 pub use redis_ledger::RedisLedger;
 pub use region::{BoxedFuture, DrillInstance, DrillRegion, InstanceEvent, ObservedInstanceState};
 pub use verdict::{EXIT_BROKEN, EXIT_KEPT, EXIT_NOT_RUN, MultiAzVerdict};
 pub use workload::{
-    ReadSession, ReadableLedger, RunningWorkload, WorkloadConfig, WriteLedger, WriteResult,
+    ReadSession, ReadableLedger, RunningWorkload, TestWriteStore, WorkloadConfig, WriteResult,
     WriteSession,
 };

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::region::BoxedFuture;
-use crate::workload::{ReadSession, ReadableLedger, WriteLedger, WriteResult, WriteSession};
+use crate::workload::{ReadSession, ReadableLedger, TestWriteStore, WriteResult, WriteSession};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -51,7 +51,7 @@ impl MemcachedLedger {
     }
 }
 
-impl WriteLedger for MemcachedLedger {
+impl TestWriteStore for MemcachedLedger {
     fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
         Box::pin(async move { Ok(Box::new(self.open().await?) as Box<dyn WriteSession>) })
     }

@@ -17,7 +17,7 @@ use crate::mysql_ledger::MysqlLedger;
 use crate::postgres_ledger::PostgresLedger;
 use crate::region::{DrillInstance, DrillRegion, ObservedInstanceState};
 use crate::verdict::{DrillPhaseTimes, MultiAzVerdict};
-use crate::workload::{RunningWorkload, WorkloadConfig, WriteLedger};
+use crate::workload::{RunningWorkload, TestWriteStore, WorkloadConfig};
 use timeline::DrillTimeline;
 
 /// Interval for polling the instance.
@@ -80,7 +80,7 @@ pub async fn run_multi_az(
             .await
             .context("before the fault")?;
         let target = instance.target.clone();
-        let ledger: Arc<dyn WriteLedger> = match instance.engine {
+        let ledger: Arc<dyn TestWriteStore> = match instance.engine {
             DrillEngine::Postgres => Arc::new(PostgresLedger::prepare(target).await?),
             DrillEngine::Mysql | DrillEngine::Mariadb => {
                 Arc::new(MysqlLedger::prepare(target).await?)
@@ -100,7 +100,7 @@ async fn drill_on(
     region: &dyn DrillRegion,
     faults: &dyn DrillFaultInjector,
     instance: &DrillInstance,
-    ledger: Arc<dyn WriteLedger>,
+    ledger: Arc<dyn TestWriteStore>,
     drill: &MultiAzDrillConfig,
     on_progress: &(dyn Fn(u64, &str) + Send + Sync),
 ) -> anyhow::Result<MultiAzVerdict> {
@@ -251,7 +251,7 @@ async fn await_steady(
     }
 }
 
-pub(crate) async fn read_back(ledger: &dyn WriteLedger) -> anyhow::Result<Vec<WriteId>> {
+pub(crate) async fn read_back(ledger: &dyn TestWriteStore) -> anyhow::Result<Vec<WriteId>> {
     let deadline = Instant::now() + READ_WITHIN;
     loop {
         match ledger.read_back().await {

@@ -11,7 +11,7 @@ use quorate_oracle::WriteId;
 
 use crate::database_target::DatabaseTarget;
 use crate::region::BoxedFuture;
-use crate::workload::{WriteLedger, WriteResult, WriteSession};
+use crate::workload::{TestWriteStore, WriteResult, WriteSession};
 
 /// Timeout for connecting to the database.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -70,7 +70,7 @@ async fn connect(target: &DatabaseTarget) -> anyhow::Result<Conn> {
     Ok(connected.await.context("no connection in time")??)
 }
 
-impl WriteLedger for MysqlLedger {
+impl TestWriteStore for MysqlLedger {
     fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
         Box::pin(async move {
             let session = MysqlSession {

@@ -15,7 +15,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::database_target::DatabaseTarget;
 use crate::region::BoxedFuture;
-use crate::workload::{ReadSession, ReadableLedger, WriteLedger, WriteResult, WriteSession};
+use crate::workload::{ReadSession, ReadableLedger, TestWriteStore, WriteResult, WriteSession};
 
 /// Longest time until a connection is there, TLS and authentication included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -140,18 +140,18 @@ impl ReadableLedger for PostgresLedger {
                 .await
                 .context("no prepared statement in time")??;
             let run = self.run;
-            Ok(Box::new(PostgresReader { client, find, run }) as Box<dyn ReadSession>)
+            Ok(Box::new(PostgresLedgerReadSession { client, find, run }) as Box<dyn ReadSession>)
         })
     }
 }
 
-struct PostgresReader {
+struct PostgresLedgerReadSession {
     client: Client,
     find: Statement,
     run: i64,
 }
 
-impl ReadSession for PostgresReader {
+impl ReadSession for PostgresLedgerReadSession {
     fn has(&mut self, id: WriteId) -> BoxedFuture<'_, anyhow::Result<bool>> {
         Box::pin(async move {
             let id = i64::try_from(id.0)?;
@@ -166,7 +166,7 @@ impl ReadSession for PostgresReader {
     }
 }
 
-impl WriteLedger for PostgresLedger {
+impl TestWriteStore for PostgresLedger {
     fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
         Box::pin(async move {
             let client = self.target.connect().await?;

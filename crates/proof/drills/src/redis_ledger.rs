@@ -11,7 +11,7 @@ use redis::{AsyncConnectionConfig, Client, cmd};
 use tokio::time::timeout;
 
 use crate::region::BoxedFuture;
-use crate::workload::{ReadSession, ReadableLedger, WriteLedger, WriteResult, WriteSession};
+use crate::workload::{ReadSession, ReadableLedger, TestWriteStore, WriteResult, WriteSession};
 
 /// A short connect timeout. Connections to a dead shard hang at its endpoint, so the client gives up and looks up the key's owner
 /// again.
@@ -100,7 +100,7 @@ async fn moved_to(
     }
 }
 
-impl WriteLedger for RedisLedger {
+impl TestWriteStore for RedisLedger {
     fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
         Box::pin(
             async move { Ok(Box::new(self.open(self.writes).await?) as Box<dyn WriteSession>) },

@@ -11,7 +11,7 @@ use quorate_oracle::convergence::GlobalTableWrite;
 use quorate_oracle::linearizability::{RegisterOperation, RegisterRequest, RegisterResponse};
 
 use crate::partition_leader::SimulatedPartitionLeader;
-use crate::simulation::{ConsistencyMode, InjectedBug, Simulation};
+use crate::simulated_environment::{ConsistencyMode, InjectedBug, Simulation};
 
 pub(crate) const KEY: &str = "k";
 const VALUE: &str = "v";

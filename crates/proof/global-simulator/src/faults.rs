@@ -5,13 +5,13 @@ use std::sync::atomic::Ordering;
 
 use quorate_base::RegionName;
 use quorate_dynamo_global::{
-    PartitionLeaderHandle, RegionalMembershipEntry, RegionalReplicas, ReplicaLifecycle,
+    PartitionLeaderHandle, RegionalMembershipEntry, ReplicaLifecycle, ReplicaMembershipMap,
     TableMembership,
 };
-use quorate_dynamo_store::{ApplyOutcome, LoggedPartitionChange, PartitionId, RegionalReplicaId};
+use quorate_dynamo_store::{ApplyOutcome, PartitionId, PartitionRaftLogEntry, RegionalReplicaId};
 
 use crate::replica::SimulatedRegionReplica;
-use crate::simulation::{ConsistencyMode, Simulation};
+use crate::simulated_environment::{ConsistencyMode, Simulation};
 
 const FAULT_MS_MAX: u64 = 3_000;
 
@@ -47,7 +47,7 @@ pub(crate) async fn inject_fault(world: Arc<Simulation>) {
         4 => {
             let range = seat.partition().spec().range;
             let right = PartitionId(world.number());
-            let split = LoggedPartitionChange::Split {
+            let split = PartitionRaftLogEntry::Split {
                 at: range.first.midpoint(range.last),
                 right,
                 right_items: 0,
@@ -94,7 +94,7 @@ pub(crate) async fn churn_replicas(
     mode: ConsistencyMode,
 ) -> Arc<SimulatedRegionReplica> {
     world.pause(2_000).await;
-    let members = RegionalReplicas::from([(home.id, member(ReplicaLifecycle::Active))]);
+    let members = ReplicaMembershipMap::from([(home.id, member(ReplicaLifecycle::Active))]);
     let mut first = TableMembership {
         own: home.id,
         is_strong: mode == ConsistencyMode::Strong,

@@ -8,8 +8,8 @@ mod faults;
 mod partition_leader;
 mod replica;
 mod run;
-mod simulation;
+mod simulated_environment;
 mod stream_checks;
 
 pub use run::{SimulationReport, run};
-pub use simulation::{ConsistencyMode, InjectedBug};
+pub use simulated_environment::{ConsistencyMode, InjectedBug};

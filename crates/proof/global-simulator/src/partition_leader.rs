@@ -10,12 +10,12 @@ use quorate_dynamo_global::{
     KeyLatch, PartitionLeaderHandle, PeerRegionReply, ReplicationError, ReplicationRequest, deliver,
 };
 use quorate_dynamo_store::{
-    ApplyOutcome, GlobalTableEffect, HashedItemKey, HybridTime, LoggedPartitionChange, Partition,
-    RegionalReplicaId,
+    ApplyOutcome, GlobalTableRaftEntry, HashedItemKey, HybridTime, Partition,
+    PartitionRaftLogEntry, RegionalReplicaId,
 };
 
 use crate::replica::SimulatedRegionReplica;
-use crate::simulation::InjectedBug;
+use crate::simulated_environment::InjectedBug;
 
 pub(crate) struct PartitionLog {
     pub(crate) partition: Partition,
@@ -115,10 +115,10 @@ impl PartitionLeaderHandle for SimulatedPartitionLeader {
 
     async fn commit(
         &self,
-        effect: GlobalTableEffect,
+        effect: GlobalTableRaftEntry,
         hold: Option<KeyLatch>,
     ) -> Result<bool, ReplicationError> {
-        self.propose(LoggedPartitionChange::Share(effect).encode(), hold)
+        self.propose(PartitionRaftLogEntry::Share(effect).encode(), hold)
             .await
     }
 

@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 use quorate_dynamo_global::{
     self as protocol, GossipIo, GossipPollResult, OutboundReplicationProgress, PartitionRouter,
-    PeerRegionReply, RegionalReplicas, ReplicaLifecycle, ReplicationError,
+    PeerRegionReply, ReplicaLifecycle, ReplicaMembershipMap, ReplicationError,
     ReplicationProgressPrerequisites, ReplicationRequest, SendProgressByPeer, TableMembership,
     TombstonePurgeGossipState,
 };
@@ -20,7 +20,7 @@ use quorate_dynamo_store::{
 
 use crate::client::KEY;
 use crate::partition_leader::{PartitionLog, SimulatedPartitionLeader};
-use crate::simulation::{InjectedBug, Simulation, held};
+use crate::simulated_environment::{InjectedBug, Simulation, held};
 use crate::stream_checks;
 
 #[derive(Clone)]
@@ -205,7 +205,10 @@ impl PartitionRouter for SimulatedRegionReplica {
 }
 
 impl GossipIo for SimulatedRegionReplica {
-    async fn merge(&self, members: &RegionalReplicas) -> Result<TableMembership, ReplicationError> {
+    async fn merge(
+        &self,
+        members: &ReplicaMembershipMap,
+    ) -> Result<TableMembership, ReplicationError> {
         self.world.pause(10).await;
         let mut group = self
             .record()

@@ -16,7 +16,7 @@ use quorate_oracle::convergence::{
 use quorate_oracle::linearizability::{LinearizabilityVerdict, check_linearizability};
 
 use crate::replica::SimulatedRegionReplica;
-use crate::simulation::{ConsistencyMode, InjectedBug, Simulation};
+use crate::simulated_environment::{ConsistencyMode, InjectedBug, Simulation};
 use crate::{client, faults, stream_checks};
 
 const FAULTS: usize = 30;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_dynamo_global::PartitionLeaderHandle;
 use quorate_dynamo_store::{
-    ApplyOutcome, ChangeConsumer, ChangeConsumerId, ChangeConsumers, LoggedPartitionChange,
+    ApplyOutcome, ChangeConsumer, ChangeConsumerId, ChangeConsumers, PartitionRaftLogEntry,
 };
 use quorate_oracle::convergence::GlobalTableWrite;
 
@@ -27,7 +27,7 @@ pub(crate) fn open(seat: &SimulatedPartitionLeader) {
         revision: 1,
         list: vec![tap],
     };
-    let effect = LoggedPartitionChange::SetTaps { taps, clock_ms: 0 };
+    let effect = PartitionRaftLogEntry::SetTaps { taps, clock_ms: 0 };
     assert_eq!(seat.apply(&effect.encode()), ApplyOutcome::Applied);
 }
 

@@ -31,7 +31,7 @@ pub struct PrimaryWriteAck {
 
 /// The writes that a primary held when it began to accept writes in a failover epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PrimaryInitialState {
+pub struct WritesHeldAtPromotion {
     /// The failover epoch in which this node became the primary.
     pub epoch: u64,
     /// The node that is the primary in the failover epoch `epoch`.
@@ -48,7 +48,7 @@ pub struct FencingHistory {
     /// Acknowledged writes.
     pub acknowledgements: Vec<PrimaryWriteAck>,
     /// The state with which each primary began to lead.
-    pub beginnings: Vec<PrimaryInitialState>,
+    pub beginnings: Vec<WritesHeldAtPromotion>,
 }
 
 /// A violation of epoch fencing.
@@ -113,8 +113,8 @@ mod tests {
         }
     }
 
-    fn begin(node: &str, epoch: u64, at: u64, holds: &[u64]) -> PrimaryInitialState {
-        PrimaryInitialState {
+    fn begin(node: &str, epoch: u64, at: u64, holds: &[u64]) -> WritesHeldAtPromotion {
+        WritesHeldAtPromotion {
             epoch,
             node: node.to_owned(),
             at,

@@ -83,7 +83,7 @@ impl PersistentItemStore {
     }
 
     /// Opens the item store in the state that survived the last crash.
-    pub(crate) fn open(self: &Arc<Self>) -> io::Result<Arc<SimulatedItemStore>> {
+    pub(crate) fn open(self: &Arc<Self>) -> io::Result<Arc<CrashableItemStoreHandle>> {
         let folder = self.next_folder();
         let image = self.image.lock().expect("no holder panics");
         let mut chains = BTreeMap::new();
@@ -91,7 +91,7 @@ impl PersistentItemStore {
             copy_folder(&image.folder, &folder)?;
             chains.clone_from(&image.chains);
         }
-        Ok(Arc::new(SimulatedItemStore {
+        Ok(Arc::new(CrashableItemStoreHandle {
             store: NodePartitionStore::open(&folder)?,
             folder,
             disk: self.clone(),
@@ -101,21 +101,21 @@ impl PersistentItemStore {
 }
 
 /// The item store of a simulated node, from one start to its next crash.
-pub(crate) struct SimulatedItemStore {
+pub(crate) struct CrashableItemStoreHandle {
     pub(crate) store: NodePartitionStore,
     folder: PathBuf,
     disk: Arc<PersistentItemStore>,
     chains: Mutex<BTreeMap<u64, AppliedCommandHash>>,
 }
 
-impl Drop for SimulatedItemStore {
+impl Drop for CrashableItemStoreHandle {
     fn drop(&mut self) {
         // A restarted node never reads this folder. If removing it fails, it goes with the simulation's folder.
         let _ = fs::remove_dir_all(&self.folder);
     }
 }
 
-impl SimulatedItemStore {
+impl CrashableItemStoreHandle {
     fn chains(&self) -> MutexGuard<'_, BTreeMap<u64, AppliedCommandHash>> {
         self.chains.lock().expect("no holder panics")
     }
@@ -153,7 +153,7 @@ pub(crate) struct DivergenceCheckingMachine {
     pub(crate) machine: Arc<dyn DurableStateMachine>,
     pub(crate) partition: u64,
     pub(crate) node: usize,
-    pub(crate) items: Arc<SimulatedItemStore>,
+    pub(crate) items: Arc<CrashableItemStoreHandle>,
     pub(crate) stage: SimulationHandle,
     pub(crate) observed: Arc<Mutex<ObservedRaftHistory>>,
     pub(crate) rules: InjectedBugs,

@@ -21,8 +21,8 @@ mod final_checks;
 mod injected_bugs;
 mod invariants;
 mod node_process;
-mod randomness;
 mod run;
+mod seeded_getrandom;
 mod shared_state;
 mod simulation;
 

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 use crate::catalog::{PartitionPlacement, SimulatedCatalog, spec};
-use crate::crashable_item_store::{DivergenceCheckingMachine, SimulatedItemStore};
+use crate::crashable_item_store::{CrashableItemStoreHandle, DivergenceCheckingMachine};
 use crate::injected_bugs::InjectedBugs;
 use crate::invariants::{InvariantViolation, ObservedRaftHistory};
 use crate::shared_state::{SimulationHandle, node_id, voter};
@@ -102,7 +102,7 @@ pub(crate) struct NodeProcess {
     pub(crate) node: usize,
     pub(crate) incarnation: u32,
     pub(crate) groups: Arc<MultiRaftHost>,
-    pub(crate) items: Arc<SimulatedItemStore>,
+    pub(crate) items: Arc<CrashableItemStoreHandle>,
     pub(crate) stage: SimulationHandle,
     pub(crate) catalog: Arc<Mutex<SimulatedCatalog>>,
     pub(crate) observed: Arc<Mutex<ObservedRaftHistory>>,
@@ -111,7 +111,7 @@ pub(crate) struct NodeProcess {
     pub(crate) splits: mpsc::UnboundedSender<AppliedSplit>,
 }
 
-enum ReplicaStartKind {
+enum ReplicaCreationCause {
     Empty(InitialVoters),
     Split(InitialVoters),
     Late,
@@ -237,10 +237,12 @@ impl NodeProcess {
             has_served: false,
         };
         let beginning = match (placement.founders.contains(&self.node), placement.split_off) {
-            (false, _) => ReplicaStartKind::Late,
-            (true, None) => ReplicaStartKind::Empty(origin),
-            (true, Some(_)) if partition.source().generation > 0 => ReplicaStartKind::Split(origin),
-            (true, Some(_)) => ReplicaStartKind::Late,
+            (false, _) => ReplicaCreationCause::Late,
+            (true, None) => ReplicaCreationCause::Empty(origin),
+            (true, Some(_)) if partition.source().generation > 0 => {
+                ReplicaCreationCause::Split(origin)
+            }
+            (true, Some(_)) => ReplicaCreationCause::Late,
         };
         self.launch(number, partition, beginning).await
     }
@@ -271,7 +273,7 @@ impl NodeProcess {
             has_served: false,
         };
         if let Err(why) = self
-            .launch(right, partition, ReplicaStartKind::Split(origin))
+            .launch(right, partition, ReplicaCreationCause::Split(origin))
             .await
         {
             self.stage.note(format!("{}: {right}: {why}", self.node));
@@ -282,7 +284,7 @@ impl NodeProcess {
         &self,
         number: u64,
         partition: Partition,
-        beginning: ReplicaStartKind,
+        beginning: ReplicaCreationCause,
     ) -> Result<(), String> {
         let inner = machine(
             partition.clone(),
@@ -300,18 +302,18 @@ impl NodeProcess {
         });
         let id = GroupId(number);
         let how = match &beginning {
-            ReplicaStartKind::Empty(_) => "empty",
-            ReplicaStartKind::Split(_) => "split off",
-            ReplicaStartKind::Late => "late",
+            ReplicaCreationCause::Empty(_) => "empty",
+            ReplicaCreationCause::Split(_) => "split off",
+            ReplicaCreationCause::Late => "late",
         };
         let group = match beginning {
-            ReplicaStartKind::Empty(origin) => {
+            ReplicaCreationCause::Empty(origin) => {
                 self.groups.start_group(id, watched, Some(origin)).await
             }
-            ReplicaStartKind::Split(origin) => {
+            ReplicaCreationCause::Split(origin) => {
                 self.groups.start_seeded_group(id, watched, origin).await
             }
-            ReplicaStartKind::Late => self.groups.start_group(id, watched, None).await,
+            ReplicaCreationCause::Late => self.groups.start_group(id, watched, None).await,
         };
         let group = group.map_err(|e| e.to_string())?;
         let applied = group.applied_index();

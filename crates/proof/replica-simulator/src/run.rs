@@ -4,7 +4,7 @@ use std::io;
 
 use crate::injected_bugs::InjectedBugs;
 use crate::invariants::InvariantViolation;
-use crate::randomness;
+use crate::seeded_getrandom;
 use crate::simulation::Simulation;
 
 /// How long faults are injected, in simulated time.
@@ -47,7 +47,7 @@ pub fn run_seed(seed: u64, rules: InjectedBugs) -> io::Result<RunResult> {
         .name(String::from("world"))
         .stack_size(16 << 20)
         .spawn(move || {
-            randomness::follow(seed);
+            seeded_getrandom::follow(seed);
             run(seed, rules)
         })?;
     simulated

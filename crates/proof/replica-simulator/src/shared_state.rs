@@ -27,7 +27,7 @@ pub(crate) type RpcReplySender = Arc<Mutex<Option<oneshot::Sender<RpcResult>>>>;
 
 /// A message in flight on the simulated network.
 #[derive(Clone)]
-pub(crate) enum NetworkMessage {
+pub(crate) enum InFlightRpcMessage {
     Question {
         from: usize,
         to: usize,
@@ -85,7 +85,7 @@ pub(crate) struct SimulationState {
     rng: ChaCha8Rng,
     order: u64,
     queue: BinaryHeap<Reverse<(u64, u64)>>,
-    on_way: BTreeMap<u64, NetworkMessage>,
+    on_way: BTreeMap<u64, InFlightRpcMessage>,
 }
 
 impl SimulationState {
@@ -131,7 +131,7 @@ impl SimulationState {
         of_thousand > 0 && self.rng.random_range(0..1_000) < of_thousand
     }
 
-    fn post(&mut self, due_us: u64, message: NetworkMessage) {
+    fn post(&mut self, due_us: u64, message: InFlightRpcMessage) {
         self.order += 1;
         self.queue.push(Reverse((due_us, self.order)));
         self.on_way.insert(self.order, message);
@@ -148,16 +148,16 @@ impl SimulationState {
     }
 
     /// Queues a message for delivery, unless the simulated network drops it.
-    pub(crate) fn send(&mut self, message: NetworkMessage) {
+    pub(crate) fn send(&mut self, message: InFlightRpcMessage) {
         let (from, to, what) = match &message {
-            NetworkMessage::Question {
+            InFlightRpcMessage::Question {
                 from,
                 to,
                 method,
                 bytes,
                 ..
             } => (*from, *to, format!("{method} {}", bytes.len())),
-            NetworkMessage::Answer {
+            InFlightRpcMessage::Answer {
                 from, to, answer, ..
             } => (*from, *to, format!("answer {}", said(answer))),
         };
@@ -170,7 +170,8 @@ impl SimulationState {
         }
         let due_us = self.now_us + self.delay_us();
         // The network never duplicates a client's request, which in production is one HTTP stream.
-        let repeats = matches!(&message, NetworkMessage::Question { method, .. } if *method != ASK);
+        let repeats =
+            matches!(&message, InFlightRpcMessage::Question { method, .. } if *method != ASK);
         let twice = self.fault_rates.twice;
         if repeats && self.unlucky(twice) {
             let again_us = due_us + self.rng.random_range(100..400_000);
@@ -180,9 +181,9 @@ impl SimulationState {
     }
 
     /// For one in four dropped requests, returns an "unreachable" error instead of silence.
-    pub(crate) fn refuse_some(&mut self, message: NetworkMessage) {
+    pub(crate) fn refuse_some(&mut self, message: InFlightRpcMessage) {
         let reported = self.rng.random_range(0..4) == 0;
-        if let NetworkMessage::Question {
+        if let InFlightRpcMessage::Question {
             from, to, reply, ..
         } = message
             && reported
@@ -195,7 +196,7 @@ impl SimulationState {
             let (from, to) = (to, from);
             self.post(
                 due_us,
-                NetworkMessage::Answer {
+                InFlightRpcMessage::Answer {
                     from,
                     to,
                     answer,
@@ -206,7 +207,7 @@ impl SimulationState {
     }
 
     /// The next message that is due.
-    pub(crate) fn due(&mut self) -> Option<NetworkMessage> {
+    pub(crate) fn due(&mut self) -> Option<InFlightRpcMessage> {
         let Reverse((due_us, order)) = *self.queue.peek()?;
         if due_us > self.now_us {
             return None;
@@ -287,7 +288,7 @@ impl SimulationHandle {
         bytes: Vec<u8>,
     ) -> oneshot::Receiver<RpcResult> {
         let (answer, waiting) = oneshot::channel();
-        self.scene().send(NetworkMessage::Question {
+        self.scene().send(InFlightRpcMessage::Question {
             from,
             to,
             method,

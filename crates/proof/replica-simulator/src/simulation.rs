@@ -21,7 +21,7 @@ use crate::disk::SimulatedDisk;
 use crate::injected_bugs::InjectedBugs;
 use crate::invariants::{InvariantViolation, ObservedRaftHistory};
 use crate::node_process::{NodeProcess, SimulatedNetworkLink};
-use crate::shared_state::{ASK, NetworkMessage, SimulationHandle, node_id, voter};
+use crate::shared_state::{ASK, InFlightRpcMessage, SimulationHandle, node_id, voter};
 
 /// The simulated time that passes in one step.
 const STEP_US: u64 = 2_000;
@@ -316,7 +316,7 @@ impl Simulation {
                 return;
             };
             match message {
-                NetworkMessage::Question {
+                InFlightRpcMessage::Question {
                     from,
                     to,
                     method,
@@ -325,7 +325,7 @@ impl Simulation {
                 } => {
                     let Some(incarnation) = self.nodes.get(to).and_then(|n| n.incarnation.as_ref())
                     else {
-                        let message = NetworkMessage::Question {
+                        let message = InFlightRpcMessage::Question {
                             from,
                             to,
                             method,
@@ -346,7 +346,7 @@ impl Simulation {
                             node: node_id(to),
                             why,
                         });
-                        site.stage.scene().send(NetworkMessage::Answer {
+                        site.stage.scene().send(InFlightRpcMessage::Answer {
                             from: to,
                             to: from,
                             answer,
@@ -354,7 +354,7 @@ impl Simulation {
                         });
                     });
                 }
-                NetworkMessage::Answer { answer, reply, .. } => {
+                InFlightRpcMessage::Answer { answer, reply, .. } => {
                     let waiting = reply.lock().expect("no holder panics").take();
                     if let Some(waiting) = waiting {
                         // Ignore a send error: the RPC's caller may have stopped waiting.

@@ -2,7 +2,7 @@
 //! quorate-replica-simulator one_seed -- --nocapture` runs one; with `STORY=1` it tells what happened, with `TRACE=1` each
 //! message, with `RUST_LOG` what the hosts say. `SEEDS=n` runs more of them, `FROM=n` others.
 //!
-//! Each seed has a process of its own: see `randomness`.
+//! Each seed has a process of its own: see `seeded_getrandom`.
 
 use std::process::{Child, Command, Stdio};
 
@@ -62,7 +62,7 @@ fn one_seed() {
     assert!(ran.breaches.is_empty(), "seed {seed}: promises were broken");
 }
 
-struct RunSummary {
+struct SeedVerdict {
     seed: u64,
     kept: bool,
     /// A one-line summary of the simulation.
@@ -71,7 +71,7 @@ struct RunSummary {
     all: String,
 }
 
-impl RunSummary {
+impl SeedVerdict {
     fn figure(&self, name: &str) -> u64 {
         let mut words = self.ran.split_whitespace();
         let value = words.find(|word| *word == name).and_then(|_| words.next());
@@ -94,14 +94,14 @@ fn begin(seed: u64, broken: &str) -> (u64, Child) {
     (seed, child)
 }
 
-fn end((seed, child): (u64, Child)) -> RunSummary {
+fn end((seed, child): (u64, Child)) -> SeedVerdict {
     let output = child.wait_with_output().expect("the process ends");
     let all = String::from_utf8_lossy(&output.stderr).into_owned();
     let lines = |head: &str| -> Vec<String> {
         let text = all.lines().filter_map(|line| line.strip_prefix(head));
         text.map(str::to_owned).collect()
     };
-    RunSummary {
+    SeedVerdict {
         seed,
         kept: output.status.success(),
         ran: lines("RAN ").pop().unwrap_or_default(),
@@ -114,7 +114,7 @@ fn end((seed, child): (u64, Child)) -> RunSummary {
 fn run_seeds(
     seeds: impl Iterator<Item = u64>,
     broken: &str,
-    mut enough: impl FnMut(&RunSummary) -> bool,
+    mut enough: impl FnMut(&SeedVerdict) -> bool,
 ) {
     let at_a_time = std::thread::available_parallelism().map_or(1, usize::from);
     let mut running = std::collections::VecDeque::new();

@@ -7,16 +7,16 @@ use quorate_rds::decide::follower_recopy::{
     RecopyDecision, RecopyInputs, RecopyState, decide_stream,
 };
 use quorate_rds::decide::member::{
-    FollowedPrimaryId, MemberStep, MemberStepInputs, ObservedEngineState, OnDiskDataState,
+    FollowedPrimaryId, MemberDataProvenance, MemberStep, MemberStepInputs, ObservedEngineState,
     UpstreamPrimary, decide_member,
 };
 use quorate_rds::decide::sync_replication::{
-    SyncReplicationInputs, SyncReplicationStep, decide_sync,
+    ObservedSyncReplicationState, PrimaryAgentSyncStep, decide_sync,
 };
-use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, TopologyRole};
+use quorate_rds::model::{DesiredInstanceState, InstanceMemberLifecycle, PrimaryOrStandby};
 
+use crate::agent_effects::AgentEffect;
 use crate::database_record::{DatabaseCatalogRecord, ID, database, index_of, node_id};
-use crate::effects::AgentEffect;
 use crate::engine::{EngineExit, SyncStandbySetting};
 use crate::record_update::ConditionalRecordUpdate;
 use crate::simulation::{Simulation, SimulationEvent};
@@ -126,24 +126,24 @@ impl Simulation {
         &self,
         node: usize,
         database: &DatabaseCatalogRecord,
-        role: TopologyRole,
+        role: PrimaryOrStandby,
     ) -> MemberStepInputs {
         let topology = &database.topology;
         let state = &self.nodes[node];
         let incarnation = topology.members[&node_id(node)].incarnation;
         let whole = state.disk.data.is_some() && !state.disk.half_rewound;
         let copy = match state.disk.marker.filter(|_| whole) {
-            None => OnDiskDataState::None,
-            Some(marker) if marker.incarnation != incarnation => OnDiskDataState::Outdated,
-            Some(marker) if marker.led => OnDiskDataState::Led(own(Epoch(marker.epoch))),
-            Some(marker) => OnDiskDataState::Followed(own(Epoch(marker.epoch))),
+            None => MemberDataProvenance::None,
+            Some(marker) if marker.incarnation != incarnation => MemberDataProvenance::Outdated,
+            Some(marker) if marker.led => MemberDataProvenance::Led(own(Epoch(marker.epoch))),
+            Some(marker) => MemberDataProvenance::Followed(own(Epoch(marker.epoch))),
         };
         let engine = match &state.engine {
             None => ObservedEngineState::Down,
             Some(engine) if engine.leads => ObservedEngineState::Leads,
             Some(_) => ObservedEngineState::Follows,
         };
-        let leads = role == TopologyRole::Primary;
+        let leads = role == PrimaryOrStandby::Primary;
         MemberStepInputs {
             desired: DesiredInstanceState::Running,
             leads,
@@ -152,7 +152,7 @@ impl Simulation {
             ever_served: topology.serving.is_some(),
             primary_down: topology.primary_down,
             in_sync: topology.in_sync,
-            failed: topology.members[&node_id(node)].state == CopyLifecycleState::Failed,
+            failed: topology.members[&node_id(node)].state == InstanceMemberLifecycle::Failed,
             behind: topology.is_behind(&node_id(node)),
             resumes: topology.resumes,
             upstream: Simulation::upstream(database)
@@ -170,7 +170,7 @@ impl Simulation {
         &mut self,
         node: usize,
         database: &DatabaseCatalogRecord,
-        role: TopologyRole,
+        role: PrimaryOrStandby,
     ) -> Vec<AgentEffect> {
         let facts = self.facts(node, database, role);
         let known = database.topology.members[&node_id(node)].address.is_some();
@@ -181,12 +181,14 @@ impl Simulation {
         let epoch = facts.own.epoch.0;
         let upstream =
             Simulation::upstream(database).map(|(index, facts)| (index, facts.lineage.epoch.0));
-        let building =
-            AgentEffect::Change(ConditionalRecordUpdate::State(CopyLifecycleState::Building));
-        let running =
-            AgentEffect::Change(ConditionalRecordUpdate::State(CopyLifecycleState::Running));
+        let building = AgentEffect::Change(ConditionalRecordUpdate::State(
+            InstanceMemberLifecycle::Building,
+        ));
+        let running = AgentEffect::Change(ConditionalRecordUpdate::State(
+            InstanceMemberLifecycle::Running,
+        ));
         let is_noted =
-            database.topology.members[&node_id(node)].state == CopyLifecycleState::Running;
+            database.topology.members[&node_id(node)].state == InstanceMemberLifecycle::Running;
         match step {
             MemberStep::Supervise if !is_noted => vec![running],
             MemberStep::Supervise if facts.leads => self.supervise_leader(node, database),
@@ -228,8 +230,9 @@ impl Simulation {
                 vec![AgentEffect::Change(ConditionalRecordUpdate::Down(epoch))]
             }
             MemberStep::Lost(_) => {
-                let failed =
-                    AgentEffect::Change(ConditionalRecordUpdate::State(CopyLifecycleState::Failed));
+                let failed = AgentEffect::Change(ConditionalRecordUpdate::State(
+                    InstanceMemberLifecycle::Failed,
+                ));
                 let down = facts
                     .in_sync
                     .then_some(AgentEffect::Change(ConditionalRecordUpdate::Down(epoch)));
@@ -278,7 +281,9 @@ impl Simulation {
         };
         vec![
             AgentEffect::StopEngine,
-            AgentEffect::Change(ConditionalRecordUpdate::State(CopyLifecycleState::Building)),
+            AgentEffect::Change(ConditionalRecordUpdate::State(
+                InstanceMemberLifecycle::Building,
+            )),
             AgentEffect::Rewind(from),
             AgentEffect::Mark(facts.lineage.epoch.0, false),
         ]
@@ -327,7 +332,7 @@ impl Simulation {
         agent.seen_flushed = flushed.or(agent.seen_flushed);
         let silent_ms = agent.well_at.map_or(0, |at| now - at);
         let waits_for_another = agent.waits_for.is_some() && agent.waits_for != standby;
-        let facts = SyncReplicationInputs {
+        let facts = ObservedSyncReplicationState {
             in_sync: topology.in_sync,
             declared: agent.promised,
             waits: agent.waits_for.is_some(),
@@ -336,7 +341,7 @@ impl Simulation {
             lost: silent_ms >= STANDBY_LOSS_MS || waits_for_another && !rules.wait_for_any,
         };
         let step = decide_sync(facts);
-        if let (SyncReplicationStep::StartWaiting, Some((standby, _))) = (step, standby)
+        if let (PrimaryAgentSyncStep::StartWaiting, Some((standby, _))) = (step, standby)
             && self.should_inject_fault(150)
         {
             let held_up = self.inject_before_sync_enabled(node, standby);
@@ -347,7 +352,7 @@ impl Simulation {
 
     fn sync_effects(
         &self,
-        step: SyncReplicationStep,
+        step: PrimaryAgentSyncStep,
         standby: Option<(usize, u32)>,
         epoch: u64,
     ) -> Vec<AgentEffect> {
@@ -363,12 +368,12 @@ impl Simulation {
             AgentEffect::Denied,
         ];
         match (step, standby) {
-            (SyncReplicationStep::StartWaiting, Some(standby)) if rules.no_barrier => vec![
+            (PrimaryAgentSyncStep::StartWaiting, Some(standby)) if rules.no_barrier => vec![
                 AgentEffect::Fence(true),
                 AgentEffect::Name(Some(SyncStandbySetting::Standby(standby.0))),
                 AgentEffect::Waits(Some(standby)),
             ],
-            (SyncReplicationStep::StartWaiting, Some(standby)) => vec![
+            (PrimaryAgentSyncStep::StartWaiting, Some(standby)) => vec![
                 AgentEffect::Fence(true),
                 AgentEffect::AwaitStream(standby.0),
                 AgentEffect::Name(Some(SyncStandbySetting::Nobody)),
@@ -378,24 +383,24 @@ impl Simulation {
                 AgentEffect::AwaitBarrier(standby.0),
                 AgentEffect::Waits(Some(standby)),
             ],
-            (SyncReplicationStep::DeclareInSync, Some(standby))
+            (PrimaryAgentSyncStep::DeclareInSync, Some(standby))
                 if rules.forget_unknown_declaration =>
             {
                 vec![AgentEffect::Change(ConditionalRecordUpdate::InSync(
                     epoch, standby,
                 ))]
             }
-            (SyncReplicationStep::DeclareInSync, Some(standby)) => {
+            (PrimaryAgentSyncStep::DeclareInSync, Some(standby)) => {
                 vec![
                     AgentEffect::Promised,
                     AgentEffect::Change(ConditionalRecordUpdate::InSync(epoch, standby)),
                 ]
             }
-            (SyncReplicationStep::DeclareNotInSync, _) if rules.stop_before_declaring => {
+            (PrimaryAgentSyncStep::DeclareNotInSync, _) if rules.stop_before_declaring => {
                 stop.into_iter().chain(deny).collect()
             }
-            (SyncReplicationStep::DeclareNotInSync, _) => deny.into(),
-            (SyncReplicationStep::StopWaiting, _) => stop.into(),
+            (PrimaryAgentSyncStep::DeclareNotInSync, _) => deny.into(),
+            (PrimaryAgentSyncStep::StopWaiting, _) => stop.into(),
             _ => Vec::new(),
         }
     }

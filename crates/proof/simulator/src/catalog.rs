@@ -2,7 +2,7 @@
 //! proposal that was accepted may be answered late or not at all.
 
 use quorate_base::Revision;
-use quorate_control::{CatalogKeyValueMap, SessionTable, Txn, TxnOutcome};
+use quorate_control::{CatalogKeyValueMap, NodeSessionTable, Txn, TxnOutcome};
 use tokio::time::Instant;
 
 use crate::database_record::{DatabaseCatalogRecord, ID, NODES, database};
@@ -52,7 +52,7 @@ impl Simulation {
         let at = self.instant(self.nodes[node].local(self.now));
         self.nodes[node].leading = Some(CatalogLeaderState {
             term: self.region.term,
-            table: SessionTable::new(self.lease, at),
+            table: NodeSessionTable::new(self.lease, at),
             silent_since: [None; 3],
             busy_until: 0,
         });

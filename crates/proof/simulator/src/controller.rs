@@ -3,11 +3,11 @@
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{StoredRecord, Txn};
+use quorate_rds::decide::cluster_async_standby::{
+    AsyncStandbyStepInputs, SecondStandbyStep, decide_second_standby,
+};
 use quorate_rds::decide::failover::{FailoverDecision, FailoverInputs, decide_failover};
 use quorate_rds::decide::placement::{PlacementCandidate, decide_placement};
-use quorate_rds::decide::second_standby::{
-    SecondStandbyInputs, SecondStandbyStep, decide_second_standby,
-};
 use quorate_rds::model::{DesiredInstanceState, QueuedInstanceOperation};
 
 use crate::database_record::{DatabaseCatalogRecord, NODES, database, index_of, node_id};
@@ -120,7 +120,7 @@ impl Simulation {
         Some(record)
     }
 
-    /// Plans the second standby of a Multi-AZ DB cluster. Models `controller::second_standby`.
+    /// Plans the second standby of a Multi-AZ DB cluster. Models `controller::cluster_async_standby`.
     fn plan_second(
         &mut self,
         stored: &StoredRecord<DatabaseCatalogRecord>,
@@ -131,7 +131,7 @@ impl Simulation {
         }
         let topology = &stored.record.topology;
         let is_alive = |node: Option<&NodeId>| node.is_some_and(|node| alive[index_of(node)]);
-        let step = decide_second_standby(&SecondStandbyInputs {
+        let step = decide_second_standby(&AsyncStandbyStepInputs {
             topology,
             first_alive: is_alive(topology.standby().map(|(node, _)| node)),
             second_alive: is_alive(topology.second.as_ref()),

@@ -21,7 +21,7 @@ pub(crate) struct CopyMarkerFile {
 
 /// A node's folder for the database.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SimulatedDisk {
+pub(crate) struct SimulatedDataFolder {
     pub(crate) data: Option<SimulatedWal>,
     pub(crate) half_rewound: bool,
     pub(crate) marker: Option<CopyMarkerFile>,
@@ -29,7 +29,7 @@ pub(crate) struct SimulatedDisk {
     pub(crate) fresh: Option<SimulatedWal>,
 }
 
-impl SimulatedDisk {
+impl SimulatedDataFolder {
     /// Whether the disk holds a complete database copy with data.
     pub(crate) fn is_complete(&self) -> bool {
         let has_writes = |data: &SimulatedWal| !data.log.is_empty();

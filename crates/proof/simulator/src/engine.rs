@@ -25,7 +25,7 @@ pub(crate) enum EngineExit {
 
 /// A simulated primary's record of one standby or replica that streams its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ReplicaConnectionState {
+pub(crate) struct PrimarySideFollowerState {
     pub(crate) connection: u64,
     /// The follower's last reported flush position; none before its first report.
     pub(crate) flushed: Option<usize>,
@@ -48,7 +48,7 @@ pub(crate) struct SimulatedEngine {
     pub(crate) sync: Option<SyncStandbySetting>,
     /// The writes that wait for the synchronous standby, keyed by the log position after each.
     pub(crate) waiting: BTreeMap<usize, u64>,
-    pub(crate) peers: BTreeMap<usize, ReplicaConnectionState>,
+    pub(crate) peers: BTreeMap<usize, PrimarySideFollowerState>,
     /// The node that this engine replicates from.
     pub(crate) upstream: Option<usize>,
     pub(crate) connection: Option<(u64, u64)>,

@@ -7,7 +7,7 @@ use quorate_oracle::durability::{
     DurabilityVerdict, WriteAttempt, WriteHistory, WriteOutcome, check_ledger,
 };
 use quorate_oracle::fencing::{
-    FencingHistory, FencingViolation, PrimaryInitialState, PrimaryWriteAck, check_fencing,
+    FencingHistory, FencingViolation, PrimaryWriteAck, WritesHeldAtPromotion, check_fencing,
 };
 use quorate_oracle::promotion::{PromotionSnapshot, PromotionViolation, check_promotion};
 use tokio::time::Instant;
@@ -223,7 +223,7 @@ impl Simulation {
 
     /// Records that an engine starts as the primary of an epoch, for the fencing checks.
     pub(crate) fn observe_beginning(&mut self, node: usize, epoch: u64, silent: bool) {
-        let beginning = PrimaryInitialState {
+        let beginning = WritesHeldAtPromotion {
             epoch,
             node: node_id(node).to_string(),
             at: self.now,

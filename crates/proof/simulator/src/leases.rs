@@ -1,7 +1,7 @@
 //! Lease renewals. A node counts its lease from sending the request; the leader counts from receipt, once a quorum has confirmed
 //! it.
 
-use quorate_control::{CatalogKeyValueMap, NodeStatusReports};
+use quorate_control::{CatalogKeyValueMap, EngineReportsByKey};
 
 use crate::database_record::node_id;
 use crate::engine::EngineExit;
@@ -61,7 +61,7 @@ impl Simulation {
         };
         leading
             .table
-            .renew(node_id(node), at, NodeStatusReports::new());
+            .renew(node_id(node), at, EngineReportsByKey::new());
         if self.nodes[node].boot == boot {
             self.send(
                 to,

@@ -8,11 +8,11 @@
 //! Must not know sockets, files, clocks: the same seed gives the same story.
 
 mod agent;
+mod agent_effects;
 mod catalog;
 mod controller;
 mod database_record;
 mod disk;
-mod effects;
 mod engine;
 mod faults;
 mod history_and_violations;

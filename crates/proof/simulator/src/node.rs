@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 
 use quorate_base::Revision;
-use quorate_control::{CatalogKeyValueMap, SessionTable};
+use quorate_control::{CatalogKeyValueMap, NodeSessionTable};
 
-use crate::disk::SimulatedDisk;
-use crate::effects::AgentEffect;
+use crate::agent_effects::AgentEffect;
+use crate::disk::SimulatedDataFolder;
 use crate::engine::{EngineExit, SimulatedEngine};
 use crate::simulation::SimulationEvent;
 
@@ -43,7 +43,7 @@ pub(crate) struct AgentState {
 #[derive(Debug)]
 pub(crate) struct CatalogLeaderState {
     pub(crate) term: u64,
-    pub(crate) table: SessionTable,
+    pub(crate) table: NodeSessionTable,
     /// Since when each node has been considered dead by the catalog's leader, in true simulated time.
     pub(crate) silent_since: [Option<u64>; 3],
     /// The time until which the controller waits for its pending proposal.
@@ -70,7 +70,7 @@ pub(crate) struct SimulatedNode {
     pub(crate) has_short_log: bool,
     pub(crate) lease_until: Option<NodeClockTime>,
     pub(crate) leading: Option<CatalogLeaderState>,
-    pub(crate) disk: SimulatedDisk,
+    pub(crate) disk: SimulatedDataFolder,
     pub(crate) engine: Option<SimulatedEngine>,
     pub(crate) last_exit: EngineExit,
     pub(crate) agent: AgentState,
@@ -93,7 +93,7 @@ impl SimulatedNode {
             has_short_log: false,
             lease_until: None,
             leading: None,
-            disk: SimulatedDisk::default(),
+            disk: SimulatedDataFolder::default(),
             engine: None,
             last_exit: EngineExit::Killed,
             agent: AgentState::default(),

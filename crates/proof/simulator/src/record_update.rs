@@ -6,10 +6,10 @@ use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{
     CatalogKeyValueMap, DiskRollback, DiskRollbackCounter, StoredRecord, Txn, TxnOutcome,
 };
-use quorate_rds::model::{CopyLifecycleState, LostCommitsEvidence};
+use quorate_rds::model::{CopyDataLossEvidence, InstanceMemberLifecycle};
 
+use crate::agent_effects::{AgentEffect, PATIENCE_MS};
 use crate::database_record::{DatabaseCatalogRecord, database, node_id};
-use crate::effects::{AgentEffect, PATIENCE_MS};
 use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// Maximum attempts at a compare-and-set of the catalog record, when other writers keep coming first.
@@ -17,7 +17,7 @@ const CHANGE_ATTEMPTS_MAX: u32 = 16;
 /// A node's update of the database's catalog record, conditional on the version that it read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConditionalRecordUpdate {
-    State(CopyLifecycleState),
+    State(InstanceMemberLifecycle),
     Address,
     /// Rewrites the catalog record unchanged, so that every pending compare-and-set on an older revision fails.
     Claim,
@@ -142,7 +142,7 @@ fn changed(
             topology.set_address(&own, SocketAddr::from(([127, 0, 0, 1], port)));
         }
         ConditionalRecordUpdate::Claim => {}
-        ConditionalRecordUpdate::ShortLog => topology.fall_behind(&own, LostCommitsEvidence::Log),
+        ConditionalRecordUpdate::ShortLog => topology.fall_behind(&own, CopyDataLossEvidence::Log),
         ConditionalRecordUpdate::RolledBack => {
             let found = DiskRollbackCounter::default();
             topology.note_rollback(

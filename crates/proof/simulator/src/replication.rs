@@ -2,7 +2,7 @@
 //! dropped.
 
 use crate::database_record::NODES;
-use crate::engine::{ReplicaConnectionState, SyncStandbySetting};
+use crate::engine::{PrimarySideFollowerState, SyncStandbySetting};
 use crate::simulation::{Simulation, SimulationEvent};
 
 /// The idle timeout at both ends of a replication stream.
@@ -92,7 +92,7 @@ impl Simulation {
             return;
         };
         let run = upstream.run;
-        let peer = ReplicaConnectionState {
+        let peer = PrimarySideFollowerState {
             connection,
             flushed: None,
             from: at,

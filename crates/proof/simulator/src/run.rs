@@ -1,6 +1,6 @@
 //! Simulates one seed: a period with faults, a fault-free period, a period without the standby, then the checks.
 
-use quorate_rds::model::{CopyLifecycleState, InstanceTopology};
+use quorate_rds::model::{InstanceMemberLifecycle, InstanceTopology};
 
 use crate::database_record::{database, index_of};
 use crate::history_and_violations::InvariantViolation;
@@ -122,7 +122,7 @@ pub(crate) fn is_complete(world: &Simulation) -> bool {
             .is_some_and(|e| e.leads && e.epoch == topology.epoch.0)
     });
     let mut members = topology.members.values();
-    let all_run = members.all(|member| member.state == CopyLifecycleState::Running);
+    let all_run = members.all(|member| member.state == InstanceMemberLifecycle::Running);
     leads && all_run && topology.is_serving() && topology.in_sync && database.record.order.is_none()
 }
 

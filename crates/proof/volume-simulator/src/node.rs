@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_volume::protocol::{
-    AppendMessage, GroupIndex, GroupMembership, Lsn, PageMaterializationAction, VolumeEpoch,
+    AppendMessage, GroupIndex, GroupMembership, Lsn, SegmentPageSourceDecision, VolumeEpoch,
     WriterRequestEpochs,
 };
 
@@ -98,7 +98,7 @@ impl SimulatedStorageNode {
             | MessageBody::Poll { to, .. } => *to,
             _ => return None,
         };
-        let requested = TargetSegment {
+        let requested = MessageDestinationSegment {
             place,
             boot: self.boot,
             duty: self.duty(place),
@@ -216,16 +216,16 @@ impl SimulatedStorageNode {
 
 /// The volume segment that a message is addressed to.
 #[derive(Clone, Copy)]
-struct TargetSegment {
+struct MessageDestinationSegment {
     place: SegmentAddress,
     boot: u64,
-    duty: PageMaterializationAction,
+    duty: SegmentPageSourceDecision,
 }
 
 /// Handles a message for a volume segment. Returns the log entries to sync, and the reply.
 fn respond(
     copy: &mut RunningSegment,
-    TargetSegment { place, boot, duty }: TargetSegment,
+    MessageDestinationSegment { place, boot, duty }: MessageDestinationSegment,
     body: MessageBody,
     pull_records_max: usize,
     rules: InjectedBugs,

@@ -2,7 +2,7 @@
 //! the node last heard of.
 
 use quorate_volume::protocol::{
-    PageHolderSegmentCandidate, PageMaterializationAction, SegmentPageCompleteness, decide_pages,
+    PageStorageCandidate, SegmentPageCompleteness, SegmentPageSourceDecision, decide_pages,
 };
 
 use crate::injected_bugs::InjectedBugs;
@@ -10,7 +10,7 @@ use crate::message::SegmentAddress;
 use crate::node::SimulatedStorageNode;
 
 impl SimulatedStorageNode {
-    pub(crate) fn duty(&self, place: SegmentAddress) -> PageMaterializationAction {
+    pub(crate) fn duty(&self, place: SegmentAddress) -> SegmentPageSourceDecision {
         let sibling = |copy| {
             let live = self.copies.get(&SegmentAddress { copy, ..place })?;
             let pages = if live.is_log_only {
@@ -18,14 +18,14 @@ impl SimulatedStorageNode {
             } else {
                 SegmentPageCompleteness::Whole
             };
-            Some(PageHolderSegmentCandidate {
+            Some(PageStorageCandidate {
                 copy,
                 base: live.base,
                 pages,
             })
         };
         let Some(own) = sibling(place.copy) else {
-            return PageMaterializationAction::Wait;
+            return SegmentPageSourceDecision::Wait;
         };
         match self
             .memberships
@@ -33,7 +33,7 @@ impl SimulatedStorageNode {
             .filter(|known| known.copies().contains(&place.copy))
         {
             Some(known) => {
-                let siblings: Vec<PageHolderSegmentCandidate> =
+                let siblings: Vec<PageStorageCandidate> =
                     known.copies().into_iter().filter_map(sibling).collect();
                 decide_pages(own, &siblings, |copy| known.keeps(copy))
             }
@@ -44,7 +44,7 @@ impl SimulatedStorageNode {
     /// The copy that serves page reads for this one: itself, or the node's page-holding copy if this one keeps only log.
     pub(crate) fn page_holder(&self, place: SegmentAddress) -> SegmentAddress {
         match self.duty(place) {
-            PageMaterializationAction::RelyOn(page_holder) if self.copies[&place].is_log_only => {
+            SegmentPageSourceDecision::RelyOn(page_holder) if self.copies[&place].is_log_only => {
                 SegmentAddress {
                     copy: page_holder.copy,
                     ..place
@@ -57,14 +57,12 @@ impl SimulatedStorageNode {
     /// Applies a segment's log records to its pages, where no reader needs the older versions. False if there were none.
     pub(crate) fn coalesce(&mut self, place: SegmentAddress, rules: InjectedBugs) -> bool {
         let entries = match self.duty(place) {
-            PageMaterializationAction::Coalesce => Vec::from_iter(
+            SegmentPageSourceDecision::Coalesce => Vec::from_iter(
                 self.copies
                     .get_mut(&place)
                     .and_then(|own| own.coalesce(rules)),
             ),
-            PageMaterializationAction::RelyOn(PageHolderSegmentCandidate {
-                copy, base, ..
-            }) => {
+            SegmentPageSourceDecision::RelyOn(PageStorageCandidate { copy, base, .. }) => {
                 let page_holder = self.copies[&SegmentAddress { copy, ..place }]
                     .segment
                     .state()
@@ -72,7 +70,7 @@ impl SimulatedStorageNode {
                 let own = self.copies.get_mut(&place).expect("it has a duty");
                 own.rely_on(base, &page_holder, rules)
             }
-            PageMaterializationAction::Fetch | PageMaterializationAction::Wait => Vec::new(),
+            SegmentPageSourceDecision::Fetch | SegmentPageSourceDecision::Wait => Vec::new(),
         };
         let has_changed = !entries.is_empty();
         self.hand(place, entries);

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_volume::protocol::{
-    GroupIndex, GroupMembership, GroupSizes, Lsn, PageId, SealedSegmentReport, TruncationHistory,
-    WriterStateMachine, find,
+    GroupIndex, GroupMembership, Lsn, PageId, ProtectionGroupPageCounts, SealedSegmentReport,
+    TruncationHistory, WriterStateMachine, find,
 };
 
 use crate::checks::{InvariantViolation, page_is_right};
@@ -116,7 +116,7 @@ impl SimulatedReader {
         };
         let pages = stage.pages_per_group * view.tails.len() as u64;
         let page = PageId(stage.chance.between(0, pages - 1));
-        let group = GroupSizes::even(stage.pages_per_group).group_of(page);
+        let group = ProtectionGroupPageCounts::even(stage.pages_per_group).group_of(page);
         let places = stage.members(group);
         let Some(to) = stage.chance.pick(&places) else {
             return;

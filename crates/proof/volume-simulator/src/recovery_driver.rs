@@ -1,8 +1,8 @@
 //! Drives a new writer's recovery of the volume (`VolumeRecovery`): resends its requests, and starts over after a timeout.
 
 use quorate_volume::protocol::{
-    GroupSizes, SealedSegmentReport, SegmentRecoveryRequest, SegmentRejection, TruncationHistory,
-    VolumeEpoch, VolumeRecovery, WriterRequestEpochs, WriterStateMachine,
+    ProtectionGroupPageCounts, SealedSegmentReport, SegmentRecoveryRequest, SegmentRejection,
+    TruncationHistory, VolumeEpoch, VolumeRecovery, WriterRequestEpochs, WriterStateMachine,
 };
 
 use crate::checks::{acknowledged_is_kept, log_is_complete, truncations_are_kept};
@@ -27,7 +27,11 @@ impl RecoveryDriver {
         stage.trace(|| format!("epoch {epoch} begins"));
         RecoveryDriver {
             epoch,
-            opening: VolumeRecovery::begin(epoch, GroupSizes::even(stage.pages_per_group), groups),
+            opening: VolumeRecovery::begin(
+                epoch,
+                ProtectionGroupPageCounts::even(stage.pages_per_group),
+                groups,
+            ),
             gives_up: stage.now + stage.chance.between(200, 1000),
             is_decided: false,
             is_refused: false,

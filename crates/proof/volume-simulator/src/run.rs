@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use quorate_volume::protocol::PageMaterializationAction;
+use quorate_volume::protocol::SegmentPageSourceDecision;
 
 use crate::checks::InvariantViolation;
 use crate::injected_bugs::InjectedBugs;
@@ -113,8 +113,8 @@ impl Simulation {
                     let has_pages = |node: &usize| {
                         matches!(
                             self.nodes[*node].duty(*place),
-                            PageMaterializationAction::Coalesce
-                                | PageMaterializationAction::RelyOn(_)
+                            SegmentPageSourceDecision::Coalesce
+                                | SegmentPageSourceDecision::RelyOn(_)
                         )
                     };
                     node.is_some_and(has_pages)

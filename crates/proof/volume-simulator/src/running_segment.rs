@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{
-    ChangesToPersist, GossipPullMessage, Lsn, PageId, PageMaterializationAction, RedoRecord,
-    RedoRecordHeader, SealedSegmentReport, SegmentProtocolState, SegmentStateMachine,
+    ChangesToPersist, GossipPullMessage, Lsn, PageId, RedoRecord, RedoRecordHeader,
+    SealedSegmentReport, SegmentPageSourceDecision, SegmentProtocolState, SegmentStateMachine,
     WriterRequestEpochs,
 };
 
@@ -157,7 +157,7 @@ impl RunningSegment {
     pub(crate) fn pulled(
         &mut self,
         followers: GossipReply,
-        duty: PageMaterializationAction,
+        duty: SegmentPageSourceDecision,
         rules: InjectedBugs,
     ) -> Vec<SegmentLogEntry> {
         let headers: Vec<RedoRecordHeader> = followers.records.iter().map(|r| r.header).collect();
@@ -168,9 +168,9 @@ impl RunningSegment {
         );
         let mut entries = self.store(&stored, &followers.records, rules);
         let is_of_use = |(base, _): &(Lsn, SegmentPages)| match duty {
-            PageMaterializationAction::Coalesce => *base > self.segment.scl(),
-            PageMaterializationAction::Fetch => *base >= self.base && !rules.stays_without_pages,
-            PageMaterializationAction::RelyOn(_) | PageMaterializationAction::Wait => false,
+            SegmentPageSourceDecision::Coalesce => *base > self.segment.scl(),
+            SegmentPageSourceDecision::Fetch => *base >= self.base && !rules.stays_without_pages,
+            SegmentPageSourceDecision::RelyOn(_) | SegmentPageSourceDecision::Wait => false,
         };
         if let Some((base, pages)) = followers.pages.filter(is_of_use) {
             if !rules.without_page_holders {

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
-use quorate_volume::protocol::{GroupIndex, PageId, PageMaterializationAction, VolumeEpoch};
+use quorate_volume::protocol::{GroupIndex, PageId, SegmentPageSourceDecision, VolumeEpoch};
 
 use crate::catalog::SimulatedCatalog;
 use crate::checks::{copy_is_intact, page_is_right};
@@ -331,7 +331,7 @@ impl Simulation {
                 self.stage.counts.coalesced += 1;
                 self.check_copy(node, place);
             }
-            let wants_pages = self.nodes[node].duty(place) == PageMaterializationAction::Fetch;
+            let wants_pages = self.nodes[node].duty(place) == SegmentPageSourceDecision::Fetch;
             let lacks = wants_pages || self.nodes[node].copies[&place].segment.lacks_records();
             let peers = self.stage.members(place.group);
             let asks = match (lacks, self.stage.is_quiet) {

@@ -26,7 +26,7 @@ pub(crate) enum DrillCommand {
     /// Cut the links between regions while clients write the same items of a global table in each
     Global(GlobalTableDrillArgs),
     /// Kill a whole region while clients write to an instance, and promote its read replica in another region
-    Region(RegionLossDrillArgs),
+    Region(CrossRegionPromotionArgs),
     /// Keep the machine busy, and check that a lightly loaded region stays stable and still replaces a paused zone
     Calm(FalseFailoverDrillArgs),
     /// Raise and lower the load of a table with auto scaling in a temporary region, and plot capacity beside use
@@ -137,7 +137,7 @@ pub(crate) struct MultiAzDrillArgs {
 
 /// Options of `drill region`.
 #[derive(Debug, Args)]
-pub(crate) struct RegionLossDrillArgs {
+pub(crate) struct CrossRegionPromotionArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Run the drill in two temporary regions, which are removed afterwards

@@ -11,14 +11,14 @@ use crate::cli::DataFolderOption;
 
 /// Options of `region`.
 #[derive(Debug, Args)]
-pub(crate) struct RegionCommandArgs {
+pub(crate) struct RegionSubcommandArgs {
     #[command(subcommand)]
     pub(crate) command: RegionCommand,
 }
 
 /// Options that select a region, and the data folder that has its certificate authority.
 #[derive(Debug, Args)]
-pub(crate) struct RegionAdminOptions {
+pub(crate) struct RegionAndFolderOptions {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// The region [default: the first]
@@ -62,7 +62,7 @@ pub(crate) enum RegionCommand {
     /// Write a secret join token for a node, a gateway or another region
     Token {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
         #[command(flatten)]
         process: TokenRecipientOption,
         /// File to write, readable only by its owner
@@ -72,7 +72,7 @@ pub(crate) enum RegionCommand {
     /// Let this region call another one; global tables need it in both directions
     Link {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
         /// File that the other region wrote with `region token --neighbour`
         #[arg(long, value_name = "FILE")]
         token: PathBuf,
@@ -80,7 +80,7 @@ pub(crate) enum RegionCommand {
     /// Unlink a permanently lost region: global tables continue without it, and lose the writes that only it had
     Unlink {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
         /// The region that is lost
         #[arg(long, value_name = "REGION")]
         neighbour: RegionName,
@@ -88,7 +88,7 @@ pub(crate) enum RegionCommand {
     /// Add a node to a zone of the running region, and write its token
     Add {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
         /// The node and its address, as in us-east-1a-2=10.0.1.2:7401
         #[arg(long, value_name = "NODE=IP:PORT")]
         node: String,
@@ -99,7 +99,7 @@ pub(crate) enum RegionCommand {
     /// Move a node from a permanently lost host to a new host, and write its token
     Replace {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
         /// The node that is lost
         #[arg(long, value_name = "NODE")]
         node: NodeId,
@@ -127,19 +127,19 @@ pub(crate) enum RegionCommand {
     /// Encrypt the catalog's backups with archive.key of the data folder, which is created if it is missing
     ArchiveKey {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
     },
     /// Let a restored region remove its original's backups as they expire; the original must be gone for good
     ///
     /// Without --region, this holds for all regions of the data folder.
     AdoptArchive {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
     },
     /// Move everything on a node to other nodes, and wait until that is done
     Drain {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
         /// The node
         #[arg(long, value_name = "NODE")]
         node: NodeId,
@@ -150,7 +150,7 @@ pub(crate) enum RegionCommand {
     /// Drain a node, remove it from the region, and refuse all its tokens
     Remove {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
         /// The node; a voter of the catalog can be replaced, but not removed
         #[arg(long, value_name = "NODE")]
         node: NodeId,
@@ -158,7 +158,7 @@ pub(crate) enum RegionCommand {
     /// Write a new token for an existing process; older tokens stay valid until they are revoked
     Renew {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
         #[command(flatten)]
         process: TokenRecipientOption,
         /// File to write the token to, readable only by its owner
@@ -168,7 +168,7 @@ pub(crate) enum RegionCommand {
     /// Revoke all tokens of a process except the newest
     Revoke {
         #[command(flatten)]
-        admin: RegionAdminOptions,
+        admin: RegionAndFolderOptions,
         #[command(flatten)]
         process: TokenRecipientOption,
     },

@@ -78,7 +78,7 @@ pub(crate) enum CompanionEmulator {
 
 /// Whether clients come through a container's published ports.
 #[derive(Debug, Clone, Copy, ValueEnum)]
-pub(crate) enum PublishedPortsMode {
+pub(crate) enum BehindPublishedPorts {
     /// Listen on all addresses
     Yes,
     /// Listen where the configuration says
@@ -133,7 +133,7 @@ pub(crate) struct UpArgs {
         value_name = "WHEN",
         default_value = "no"
     )]
-    pub(crate) publish: PublishedPortsMode,
+    pub(crate) publish: BehindPublishedPorts,
     /// Range of ports for endpoints [default when published: 15432-15463]
     #[arg(long, env = "QUORATE_ENDPOINT_PORTS", value_name = "FIRST-LAST", value_parser = port_range)]
     pub(crate) endpoint_ports: Option<(u16, u16)>,
@@ -147,7 +147,7 @@ pub(crate) struct UpArgs {
 
 /// Options of `node`.
 #[derive(Debug, Args)]
-pub(crate) struct NodeArgs {
+pub(crate) struct NodeDaemonArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// File with the join token; only the first start needs it
@@ -189,7 +189,7 @@ pub(crate) struct GatewayArgs {
 
 /// Options of `host`.
 #[derive(Debug, Args)]
-pub(crate) struct HostCommandArgs {
+pub(crate) struct RunHostArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Create a region over these hosts, this one first, and print a line to paste on each other one

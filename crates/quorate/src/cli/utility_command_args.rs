@@ -41,7 +41,7 @@ pub(crate) struct DoctorArgs {
 
 /// Options of `greet`.
 #[derive(Debug, Args)]
-pub(crate) struct GreetArgs {
+pub(crate) struct StartupMessageArgs {
     #[command(flatten)]
     pub(crate) data: DataFolderOption,
     /// Configuration file (TOML)

@@ -9,8 +9,8 @@ use quorate_archive::{Archive, ArchiveBucketConfig, ArchiveConfig, ArchiveError}
 use quorate_base::{RegionName, UnixMillis};
 use quorate_cipher::EncryptionKey;
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::host_setup::load_config;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::host_invitation::load_config;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_rds::model::reported_name;
 use quorate_recovery::{
     CatalogBackup, ListedResourceBackup, fetch_backup, flush, keys_of_copies, read_key,
@@ -21,7 +21,7 @@ use crate::cli::BackupsArgs;
 use crate::output::{print_json, print_table, say};
 
 #[derive(Serialize)]
-struct TimelineListingRow {
+struct ArchivedRegionHistoryRow {
     region: RegionName,
     history: String,
     since: UnixMillis,
@@ -92,7 +92,7 @@ pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Re
             written_at,
             ..
         } = copy;
-        views.push(TimelineListingRow {
+        views.push(ArchivedRegionHistoryRow {
             region,
             history,
             since,
@@ -167,8 +167,8 @@ fn config_of(place: &Path) -> anyhow::Result<ArchiveConfig> {
     }))
 }
 
-fn print_history(view: &TimelineListingRow, is_verified: bool) {
-    let TimelineListingRow {
+fn print_history(view: &ArchivedRegionHistoryRow, is_verified: bool) {
+    let ArchivedRegionHistoryRow {
         region,
         history,
         since,
@@ -241,7 +241,7 @@ async fn fetch(
     };
     let layout = args.show.data.layout()?;
     let region =
-        GatewayRegionClients::follow(&layout, &layout.pick_region(args.show.region.clone())?)?;
+        GatewayInternalRpcClients::follow(&layout, &layout.pick_region(args.show.region.clone())?)?;
     // Back up the catalog first: the archive may have no record of a new region yet.
     flush(&region).await;
     let own = load_config(&layout, args.config.as_deref())?.archive;

@@ -4,7 +4,7 @@ use quorate_base::UnixMillis;
 
 use crate::cli::BackupsArgs;
 use crate::output::{print_json, print_table};
-use crate::restorability_status::{self, BackupStatusRow};
+use crate::restorability_status::{self, RestorabilityStatusRow};
 
 /// Shows the automated backups of instances, clusters and tables.
 pub(crate) async fn show_backups(args: BackupsArgs) -> anyhow::Result<()> {
@@ -22,7 +22,7 @@ pub(crate) async fn show_backups(args: BackupsArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn print_rows(rows: Vec<BackupStatusRow>) {
+fn print_rows(rows: Vec<RestorabilityStatusRow>) {
     let rows = rows.into_iter().map(|row| {
         let time = |millis: Option<UnixMillis>| {
             millis.map_or_else(|| String::from("-"), |at| at.to_string())

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use anyhow::Context;
 
 use quorate_console::LoginTicket;
-use quorate_installation::aws_api_client::OutgoingApiCall;
+use quorate_installation::aws_api_client::UnsignedRegionApiCall;
 use quorate_installation::layout::DataFolder;
 use quorate_region::write_secret;
 
@@ -26,7 +26,7 @@ pub(crate) async fn console(args: ConsoleArgs) -> anyhow::Result<()> {
     }
     let api = client.api;
     let answer = client
-        .call(OutgoingApiCall::console_ticket())
+        .call(UnsignedRegionApiCall::console_ticket())
         .await
         .with_context(|| {
             format!("the gateway at {api} gave no link (`quorate doctor` shows whether it runs)")

@@ -10,9 +10,9 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 
 use quorate_control::{Endpoint, NAME_DOMAINS, configuration_alias, endpoint_name};
-use quorate_gateway::dns::{EndpointNameResolution, remove_hosts};
+use quorate_gateway::dns::{DnsResolverOrHostsFile, remove_hosts};
 use quorate_installation::layout::{DataFolder, RunningProcessRecord};
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 
 use crate::cli::{DnsMechanism, DnsResolverSetupArgs};
 use crate::output::{print_table, say};
@@ -49,7 +49,7 @@ async fn show(
     let shared = running.endpoint_address.context("restart the gateway")?;
     let mut rows = Vec::new();
     for region in &running.regions {
-        let catalog = GatewayRegionClients::follow(layout, region)?
+        let catalog = GatewayInternalRpcClients::follow(layout, region)?
             .remote
             .catalog();
         for endpoint in catalog.list::<Endpoint>().await? {
@@ -103,7 +103,7 @@ fn install(
             }
             restart_resolved()?;
             (
-                EndpointNameResolution::Resolver,
+                DnsResolverOrHostsFile::Resolver,
                 format!("Wrote {RESOLVED}."),
             )
         }
@@ -112,10 +112,10 @@ fn install(
             file.with_context(|| format!("cannot write {HOSTS}: run this command as root"))?;
             let done =
                 format!("The gateway keeps the names in {HOSTS}, if it has write permission.");
-            (EndpointNameResolution::Hosts(PathBuf::from(HOSTS)), done)
+            (DnsResolverOrHostsFile::Hosts(PathBuf::from(HOSTS)), done)
         }
         DnsMechanism::Own => (
-            EndpointNameResolution::Resolver,
+            DnsResolverOrHostsFile::Resolver,
             format!("Configure your resolver to ask {server}."),
         ),
     };

@@ -4,10 +4,10 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::host_setup::load_config;
+use quorate_installation::host_invitation::load_config;
 use quorate_views::doctor::{DoctorFinding, FindingSeverity, examine};
 
-use crate::cli::{DoctorArgs, GreetArgs};
+use crate::cli::{DoctorArgs, StartupMessageArgs};
 use crate::output::{print_json, say};
 use crate::welcome_message;
 
@@ -49,7 +49,7 @@ fn show(finding: &DoctorFinding) {
 }
 
 /// Prints the startup message of a `quorate up` that runs elsewhere, as under systemd.
-pub(crate) async fn greet(args: GreetArgs) -> anyhow::Result<()> {
+pub(crate) async fn greet(args: StartupMessageArgs) -> anyhow::Result<()> {
     let config = InstallationConfig::load(args.config.as_deref())?;
     let layout = args.data.layout()?;
     let began = Instant::now();

@@ -18,12 +18,12 @@ use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
 use quorate_live::drill::{
     AuroraDrillRegion, BackgroundMachineLoad, FalseFailoverDrillSetup, InstanceDrillRegion,
-    LiveGlobalTable, LiveRegionPair, LiveTable, TemporaryRegion, ZoneFaultInjector,
+    LiveGlobalTable, LiveTable, RegionLossDrillPair, TemporaryRegion, ZoneFaultInjector,
 };
 
 use crate::cli::{
-    DataFolderOption, DrillArgs, DrillCommand, DynamoDbDrillArgs, FalseFailoverDrillArgs,
-    GlobalTableDrillArgs, MultiAzDrillArgs, RegionLossDrillArgs,
+    CrossRegionPromotionArgs, DataFolderOption, DrillArgs, DrillCommand, DynamoDbDrillArgs,
+    FalseFailoverDrillArgs, GlobalTableDrillArgs, MultiAzDrillArgs,
 };
 use crate::output::{print_json, say};
 
@@ -224,9 +224,9 @@ async fn global(
 
 async fn lost_region(
     layout: &DataFolder,
-    args: &RegionLossDrillArgs,
+    args: &CrossRegionPromotionArgs,
 ) -> anyhow::Result<RegionLossImpact> {
-    let regions = LiveRegionPair::open(
+    let regions = RegionLossDrillPair::open(
         layout,
         &InstallationConfig::load(args.config.as_deref())?,
         args.engine,

@@ -9,17 +9,17 @@ use anyhow::Context;
 
 use quorate_base::RegionName;
 use quorate_gateway::front_door::AdminAccessKeyRecord;
+use quorate_installation::api_tls_settings::ApiTlsSettings;
 use quorate_installation::aws_api_client::ApiClient;
 use quorate_installation::ca_bundle;
-use quorate_installation::host_setup::host_config;
+use quorate_installation::host_invitation::host_config;
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_installation::tls::ApiTlsSettings;
-use quorate_region::ProcessIdentity;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
+use quorate_region::ProcessTlsIdentity;
 
+use crate::address_firewall_wiring::api_address;
 use crate::cli::{CaArgs, EnvArgs};
 use crate::gateway_registry::{self, GatewayRecord};
-use crate::network::api_address;
 use crate::output::say;
 use crate::welcome_message::shell_word;
 
@@ -111,7 +111,7 @@ async fn floating_api(
     if client.api.ip().is_loopback() && host_config(layout).is_none() {
         return Ok(None);
     }
-    let catalog = GatewayRegionClients::follow(layout, &client.region)?
+    let catalog = GatewayInternalRpcClients::follow(layout, &client.region)?
         .remote
         .catalog();
     let view = tokio::time::timeout(QUORUM_WAIT, catalog.current_view()).await;
@@ -196,7 +196,7 @@ async fn is_deleted(
     if host_config(layout).is_none() {
         return Ok(false);
     }
-    let catalog = GatewayRegionClients::follow(layout, region)?
+    let catalog = GatewayInternalRpcClients::follow(layout, region)?
         .remote
         .catalog();
     let read = tokio::time::timeout(
@@ -212,7 +212,7 @@ async fn from_catalog(
     layout: &DataFolder,
     region: &RegionName,
 ) -> anyhow::Result<(SocketAddr, ApiTlsSettings, InitialAccessKey)> {
-    let catalog = GatewayRegionClients::follow(layout, region)?
+    let catalog = GatewayInternalRpcClients::follow(layout, region)?
         .remote
         .catalog();
     let gateways = catalog.list::<GatewayRecord>().await?;
@@ -238,7 +238,7 @@ async fn from_catalog(
 pub(crate) fn ca(args: &CaArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     let region = layout.pick_region(args.region.clone())?;
-    let identity = ProcessIdentity::load(&layout.own_identity(&region)?)?;
+    let identity = ProcessTlsIdentity::load(&layout.own_identity(&region)?)?;
     say(identity.root_pem().trim_end());
     Ok(())
 }

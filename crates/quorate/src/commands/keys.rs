@@ -7,9 +7,9 @@ use quorate_base::{AccountId, RegionName, UnixMillis};
 use quorate_cloudtrail::{AllRegionsAuditTrail, AuditEventBuilder};
 use quorate_control::{Catalog, Txn};
 use quorate_iam::{AdminAccessKeyRecord, IamDirectory, IamUserAccessKey, LimitedKeyScope};
-use quorate_installation::access_keys;
+use quorate_installation::access_key_generation;
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 
 use crate::cli::{CreateKeyArgs, KeysArgs, KeysCommand, RegionOutputArgs};
 use crate::output::{print_json, print_table, say};
@@ -32,7 +32,7 @@ pub(crate) async fn keys(args: KeysArgs) -> anyhow::Result<()> {
     }
 }
 
-fn directory(regions: &[GatewayRegionClients]) -> IamDirectory {
+fn directory(regions: &[GatewayInternalRpcClients]) -> IamDirectory {
     IamDirectory::new(
         regions
             .iter()
@@ -48,7 +48,7 @@ fn credentials_of(key: IamUserAccessKey) -> InitialAccessKey {
     }
 }
 
-async fn user_keys(regions: &[GatewayRegionClients]) -> anyhow::Result<Vec<IamUserAccessKey>> {
+async fn user_keys(regions: &[GatewayInternalRpcClients]) -> anyhow::Result<Vec<IamUserAccessKey>> {
     Ok(directory(regions)
         .change(|account| Ok(account.user_keys()))
         .await?)
@@ -60,7 +60,7 @@ pub(super) async fn of_user(
     region: &RegionName,
     id: &str,
 ) -> anyhow::Result<InitialAccessKey> {
-    let keys = user_keys(&[GatewayRegionClients::follow(layout, region)?]).await?;
+    let keys = user_keys(&[GatewayInternalRpcClients::follow(layout, region)?]).await?;
     keys.into_iter()
         .find(|key| key.id == id)
         .map(credentials_of)
@@ -68,7 +68,7 @@ pub(super) async fn of_user(
 }
 
 /// The account for a new access key: that of the existing keys.
-async fn account_of(region: &GatewayRegionClients) -> anyhow::Result<AccountId> {
+async fn account_of(region: &GatewayInternalRpcClients) -> anyhow::Result<AccountId> {
     let known = region
         .remote
         .catalog()
@@ -82,7 +82,11 @@ async fn account_of(region: &GatewayRegionClients) -> anyhow::Result<AccountId> 
 }
 
 /// These commands bypass the gateway, so they write their own audit record.
-async fn record(region: &GatewayRegionClients, operation: &str, id: &str) -> anyhow::Result<()> {
+async fn record(
+    region: &GatewayInternalRpcClients,
+    operation: &str,
+    id: &str,
+) -> anyhow::Result<()> {
     let trail = AllRegionsAuditTrail::start([(region.name().clone(), region.remote.catalog())]);
     let mut event =
         AuditEventBuilder::of_command("iam", operation, region.name(), &account_of(region).await?);
@@ -107,10 +111,10 @@ async fn create(args: CreateKeyArgs) -> anyhow::Result<()> {
                 .await?,
         )
     } else {
-        let credentials = access_keys::generate();
+        let credentials = access_key_generation::generate();
         let layout = show.data.layout()?;
         for region in &regions {
-            access_keys::store(
+            access_key_generation::store(
                 &region.remote.catalog(),
                 &credentials,
                 &account_of(region).await?,

@@ -5,10 +5,10 @@ use serde::Serialize;
 
 use quorate_base::RegionName;
 use quorate_control::{RegionLink, StoredRecord};
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_installation::region_links;
+use quorate_installation::region_link_setup;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 
-use crate::cli::{LinkFaultCommand, RegionPairArgs};
+use crate::cli::{LinkFaultCommand, LinkFaultRegionArgs};
 use crate::output::{print_json, print_table};
 
 #[derive(Serialize)]
@@ -33,9 +33,12 @@ pub(crate) async fn link(command: LinkFaultCommand) -> anyhow::Result<()> {
     }
 }
 
-async fn change(ends: &RegionPairArgs, change: impl Fn(&mut RegionLink)) -> anyhow::Result<()> {
+async fn change(
+    ends: &LinkFaultRegionArgs,
+    change: impl Fn(&mut RegionLink),
+) -> anyhow::Result<()> {
     let layout = ends.data.layout()?;
-    let mut regions = vec![GatewayRegionClients::follow(&layout, &ends.from)?];
+    let mut regions = vec![GatewayInternalRpcClients::follow(&layout, &ends.from)?];
     if !ends.one_way {
         ensure!(
             layout.regions().contains(&ends.to),
@@ -43,15 +46,15 @@ async fn change(ends: &RegionPairArgs, change: impl Fn(&mut RegionLink)) -> anyh
             ends.to,
             layout.root().display()
         );
-        regions.push(GatewayRegionClients::follow(&layout, &ends.to)?);
+        regions.push(GatewayInternalRpcClients::follow(&layout, &ends.to)?);
     }
     for (from, to) in regions.iter().zip([&ends.to, &ends.from]) {
-        region_links::change(from, to, &change).await?;
+        region_link_setup::change(from, to, &change).await?;
     }
     show(&regions, ends.json).await
 }
 
-async fn show(regions: &[GatewayRegionClients], json: bool) -> anyhow::Result<()> {
+async fn show(regions: &[GatewayInternalRpcClients], json: bool) -> anyhow::Result<()> {
     let mut rows = Vec::new();
     for region in regions {
         for StoredRecord { id, record, .. } in region.remote.catalog().list::<RegionLink>().await? {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 
 use crate::cli::LogsArgs;
 use crate::log_locations;
@@ -22,7 +22,7 @@ pub(crate) async fn logs(args: LogsArgs) -> anyhow::Result<()> {
     // A node's own log must be readable even if this host cannot reach its region.
     let mut logs = log_locations::find(&layout, &[], args.of.as_deref()).await?;
     if logs.is_empty() {
-        let regions = GatewayRegionClients::follow_all(&layout)?;
+        let regions = GatewayInternalRpcClients::follow_all(&layout)?;
         logs = log_locations::find(&layout, &regions, args.of.as_deref()).await?;
     }
     ensure!(!logs.is_empty(), "that log does not exist yet");

@@ -7,11 +7,12 @@ use anyhow::{Context, bail};
 
 use quorate_control::{CatalogError, EndpointAddress, ResourceNetworkExposure, Txn};
 use quorate_floating::find_occupied;
-use quorate_installation::host_setup::load_config;
+use quorate_installation::host_invitation::load_config;
 use quorate_installation::network_settings::{EXPOSING_SERVICES, read_status};
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_network::{
-    AddressAllocator, ApiAddress, EndpointAddressChange, EndpointMovePlanner, RegionNetworkSettings,
+    AddressAllocator, ApiAddress, EndpointAddressChange, EndpointReaddressingPlanner,
+    PublishedNetworkSnapshot,
 };
 
 use crate::cli::{EndpointsCommand, EndpointsMoveArgs};
@@ -26,10 +27,11 @@ const ATTEMPTS_MAX: usize = 10;
 pub(crate) async fn endpoints(command: EndpointsCommand) -> anyhow::Result<()> {
     let EndpointsCommand::Move(mut args) = command;
     let layout = args.data.layout()?;
-    let region = GatewayRegionClients::follow(&layout, &layout.pick_region(args.region.clone())?)?;
+    let region =
+        GatewayInternalRpcClients::follow(&layout, &layout.pick_region(args.region.clone())?)?;
     let status = read_status(&region.remote).await?;
     let taken = status.addresses.iter().filter(|it| it.rival.is_some());
-    let mut mover = EndpointMover {
+    let mut mover = MoveEndpointsCommand {
         occupied: taken.map(|it| it.address).collect(),
         ports: load_config(&layout, None)?.endpoint_ports,
         region,
@@ -58,14 +60,14 @@ pub(crate) async fn endpoints(command: EndpointsCommand) -> anyhow::Result<()> {
     Ok(())
 }
 
-struct EndpointMover {
-    region: GatewayRegionClients,
+struct MoveEndpointsCommand {
+    region: GatewayInternalRpcClients,
     /// The addresses at which other machines answer.
     occupied: BTreeSet<IpAddr>,
     ports: (u16, u16),
 }
 
-impl EndpointMover {
+impl MoveEndpointsCommand {
     /// Moves all chosen resources in one transaction.
     async fn run(
         &mut self,
@@ -106,7 +108,7 @@ impl EndpointMover {
         if allocator.offers(from) {
             return Ok(None);
         }
-        let hosts = RegionNetworkSettings::read(catalog.view())?;
+        let hosts = PublishedNetworkSnapshot::read(catalog.view())?;
         for to in allocator.spare() {
             let found = find_occupied(&hosts, &self.region.caller, &[to]).await;
             if found.context(NO_PROBE)?.is_empty() {
@@ -133,7 +135,7 @@ impl EndpointMover {
         let catalog = self.region.remote.catalog();
         loop {
             let view = catalog.current_view().await?;
-            let mut planner = EndpointMovePlanner::read(
+            let mut planner = EndpointReaddressingPlanner::read(
                 view,
                 self.occupied.clone(),
                 self.ports.0..=self.ports.1,
@@ -150,7 +152,7 @@ impl EndpointMover {
                 return Ok(moves);
             }
             let found = find_occupied(
-                &RegionNetworkSettings::read(view)?,
+                &PublishedNetworkSnapshot::read(view)?,
                 &self.region.caller,
                 &unknown,
             )

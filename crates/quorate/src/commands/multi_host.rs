@@ -7,18 +7,18 @@ use anyhow::{Context, anyhow, ensure};
 
 use quorate_gateway::front_door::AdminAccessKeyRecord;
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::host_setup::{
+use quorate_installation::host_invitation::{
     HostInvitation, INVITATION_BYTES_MAX, InvitationIssuer, config_file, map_hosts,
 };
 use quorate_installation::layout::DataFolder;
 use quorate_installation::network_settings::read_status;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_installation::region_setup::{create_region, ensure_credentials, load_ca};
 use quorate_network::{EndpointHostKind, NetworkWarning};
-use quorate_region::NodeDirectoryRecord;
+use quorate_region::AddressAndRevocationRecord;
 
 use super::node_and_gateway::{only_node, run_gateway};
-use crate::cli::HostCommandArgs;
+use crate::cli::RunHostArgs;
 use crate::output::say;
 use crate::up::{give_key, store_key};
 use crate::{cpu_priority, node, shutdown, welcome_message};
@@ -28,7 +28,7 @@ const SERVICE_FOLDER: &str = "/var/lib/quorate-host";
 const API_ADDRESS_WAIT: Duration = Duration::from_secs(15);
 
 /// Runs `quorate host`: creates or joins a region if asked to, then runs this host's node and gateway.
-pub(crate) async fn host(args: HostCommandArgs) -> anyhow::Result<()> {
+pub(crate) async fn host(args: RunHostArgs) -> anyhow::Result<()> {
     ensure!(!args.data.test, "only `quorate up` has a test mode");
     let layout = if args.service {
         DataFolder::new(Some(SERVICE_FOLDER.into()))?
@@ -87,7 +87,7 @@ fn renew(layout: &DataFolder) -> anyhow::Result<bool> {
     read_invitation().map_or(Ok(false), |invitation| invitation.renew(layout))
 }
 
-fn create(layout: &DataFolder, args: &HostCommandArgs) -> anyhow::Result<()> {
+fn create(layout: &DataFolder, args: &RunHostArgs) -> anyhow::Result<()> {
     let map = map_hosts(&args.region, &args.new)?;
     let mut shared = InstallationConfig::load(args.config.as_deref())?;
     if !args.floating_addresses.is_empty() {
@@ -104,7 +104,7 @@ fn create(layout: &DataFolder, args: &HostCommandArgs) -> anyhow::Result<()> {
     let inviter = InvitationIssuer {
         ca: &load_ca(layout, &map.region)?,
         map: &map,
-        directory: &NodeDirectoryRecord::default(),
+        directory: &AddressAndRevocationRecord::default(),
         config: args.config.as_deref(),
         floating_addresses: &args.floating_addresses,
     };
@@ -164,7 +164,7 @@ fn read_invitation() -> anyhow::Result<HostInvitation> {
 
 /// Creates a new region's first access key, and the encryption key of its backup archive.
 async fn make_keys(layout: &DataFolder, config: &InstallationConfig) -> anyhow::Result<()> {
-    let region = GatewayRegionClients::follow(layout, &layout.pick_region(None)?)?;
+    let region = GatewayInternalRpcClients::follow(layout, &layout.pick_region(None)?)?;
     if !layout.ca(region.name()).exists() {
         return Ok(());
     }
@@ -200,7 +200,7 @@ async fn make_keys(layout: &DataFolder, config: &InstallationConfig) -> anyhow::
 }
 
 /// Waits until a host holds the API's floating address, since endpoints get theirs only from then on.
-async fn announce_api(region: &GatewayRegionClients, config: &InstallationConfig) {
+async fn announce_api(region: &GatewayInternalRpcClients, config: &InstallationConfig) {
     let held = async {
         loop {
             match read_status(&region.remote).await {

@@ -6,16 +6,16 @@ use anyhow::{Context, bail, ensure};
 use tokio_util::sync::CancellationToken;
 
 use quorate_archive::ArchiveConfig;
-use quorate_installation::access_keys;
+use quorate_installation::access_key_generation;
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::host_setup::{HostInvitation, config_file, host_config};
+use quorate_installation::host_invitation::{HostInvitation, config_file, host_config};
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_installation::region_setup::make_open_folder;
-use quorate_region::{ProcessIdentity, ProcessRole};
+use quorate_region::{ProcessRole, ProcessTlsIdentity};
 
-use crate::catalog_reachability::{CatalogReachabilityTiming, watch_reach};
-use crate::cli::{GatewayArgs, NodeArgs};
+use crate::catalog_health_check::{CatalogReachabilityTiming, watch_reach};
+use crate::cli::{GatewayArgs, NodeDaemonArgs};
 use crate::cpu_priority;
 use crate::gateway::{BoundApiPort, Gateway};
 use crate::node;
@@ -24,7 +24,7 @@ use crate::shutdown;
 use crate::up::store_key;
 
 /// Runs one node.
-pub(crate) async fn node(args: NodeArgs) -> anyhow::Result<()> {
+pub(crate) async fn node(args: NodeDaemonArgs) -> anyhow::Result<()> {
     let mut config = args
         .shared
         .apply(InstallationConfig::load(args.config.as_deref())?)?;
@@ -71,7 +71,7 @@ fn join_node(layout: &DataFolder, token: &Path) -> anyhow::Result<(PathBuf, bool
     let file = folder.join("identity");
     // A renewed join token replaces the previous one.
     let renewed =
-        ProcessIdentity::load(&file).is_ok_and(|known| known.generation < identity.generation);
+        ProcessTlsIdentity::load(&file).is_ok_and(|known| known.generation < identity.generation);
     let is_new = renewed || !file.exists();
     if is_new {
         make_open_folder(&folder)?;
@@ -115,15 +115,15 @@ pub(super) fn only_node(layout: &DataFolder) -> anyhow::Result<PathBuf> {
     }
 }
 
-fn read_token(path: &Path) -> anyhow::Result<ProcessIdentity> {
-    ProcessIdentity::load(path).with_context(|| format!("cannot join with {}", path.display()))
+fn read_token(path: &Path) -> anyhow::Result<ProcessTlsIdentity> {
+    ProcessTlsIdentity::load(path).with_context(|| format!("cannot join with {}", path.display()))
 }
 
 /// Runs a gateway.
 pub(crate) async fn gateway(args: GatewayArgs) -> anyhow::Result<()> {
     ensure!(!args.data.test, "only `quorate up` has a test mode");
     let options = args.gateway;
-    let key = access_keys::chosen(options.key_file.as_deref())?;
+    let key = access_key_generation::chosen(options.key_file.as_deref())?;
     let mut config = options
         .shared
         .apply(InstallationConfig::load(options.config.as_deref())?)?;
@@ -149,7 +149,7 @@ pub(super) async fn run_gateway(
     key: Option<InitialAccessKey>,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    let regions = GatewayRegionClients::follow_all(layout)?;
+    let regions = GatewayInternalRpcClients::follow_all(layout)?;
     ensure!(
         !regions.is_empty(),
         "no region was joined in {}: pass --join",

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_elasticache::api::request_params::TABLES;
-use quorate_rds_api::request_params::{
+use quorate_elasticache::api::request_param_tables::TABLES;
+use quorate_rds_api::request_param_tables::{
     AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS, OTHERS,
 };
-use quorate_wire::request_parameters::{
+use quorate_wire::parameter_tables::{
     ParameterSupport, RequestParameterSupportRow, RequestParameterTable,
 };
 

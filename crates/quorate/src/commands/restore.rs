@@ -6,13 +6,13 @@ use anyhow::{anyhow, bail, ensure};
 
 use quorate_archive::{Archive, ArchiveConfig};
 use quorate_control::{
-    CatalogError, CatalogWorkingCopy, NodesAwaitedAfterRestore, ResourceRestoreStage,
+    CatalogError, CatalogRewriteDraft, NodesAwaitedAfterRestore, ResourceRestoreStage,
 };
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::RootKeys;
-use quorate_installation::host_setup::{InvitationIssuer, host_config};
+use quorate_installation::host_invitation::{InvitationIssuer, host_config};
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_installation::region_setup::{load_ca, load_map};
 use quorate_rds::model::reported_name;
 use quorate_recovery::{
@@ -92,7 +92,7 @@ fn invite_hosts(
     let inviter = InvitationIssuer {
         ca: &load_ca(layout, name)?,
         map: &map,
-        directory: &GatewayRegionClients::follow(layout, name)?
+        directory: &GatewayInternalRpcClients::follow(layout, name)?
             .caller
             .directory()
             .current(),
@@ -159,7 +159,7 @@ async fn follow_all(
                 .iter()
                 .for_each(|node| say(&format!("  {}", layout.node(node).display())));
         }
-        let region = GatewayRegionClients::follow(layout, name)?;
+        let region = GatewayInternalRpcClients::follow(layout, name)?;
         let states = follow(&region, &restoration.resources).await?;
         flush(&region).await;
         missing += states
@@ -202,7 +202,7 @@ async fn follow_all(
 
 /// Shows progress until no resource is still being restored.
 async fn follow(
-    region: &GatewayRegionClients,
+    region: &GatewayInternalRpcClients,
     resources: &[ExpectedResourceRecovery],
 ) -> anyhow::Result<Vec<ResourceRestoreStage>> {
     let catalog = region.remote.catalog();
@@ -220,7 +220,7 @@ async fn follow(
             }
             Err(error) => return Err(error.into()),
             Ok(None) => {
-                let now = CatalogWorkingCopy::of(catalog.view());
+                let now = CatalogRewriteDraft::of(catalog.view());
                 let states = resources
                     .iter()
                     .map(|resource| resource.progress(&now))

@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use quorate_installation::network_settings::read_status;
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_network::{NetworkStatus, SecurityGroupChange, SecurityGroupUsage};
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
+use quorate_network::{NetworkStatus, SecurityGroupChange, SecurityGroupStatusRow};
 
 use crate::cli::{RegionOutputArgs, SecurityGroupCommand, SecurityGroupSelector};
 use crate::output::{print_json, print_table, say};
@@ -28,7 +28,7 @@ async fn change(
     change: SecurityGroupChange,
 ) -> anyhow::Result<()> {
     let layout = data.layout()?;
-    let region = GatewayRegionClients::follow(&layout, &layout.pick_region(region)?)?;
+    let region = GatewayInternalRpcClients::follow(&layout, &layout.pick_region(region)?)?;
     let group = change.commit(&region.remote.catalog(), &id).await?;
     let status = read_status(&region.remote).await?;
     for node in &status.unreached {
@@ -78,7 +78,7 @@ async fn list(args: RegionOutputArgs) -> anyhow::Result<()> {
     }
 }
 
-fn row(group: &SecurityGroupUsage) -> [String; 3] {
+fn row(group: &SecurityGroupStatusRow) -> [String; 3] {
     let sources = match &group.sources {
         None => String::from("not defined: no effect"),
         Some(sources) if sources.is_empty() => String::from("only the region's hosts"),
@@ -87,7 +87,7 @@ fn row(group: &SecurityGroupUsage) -> [String; 3] {
     [group.id.clone(), sources, resources(group)]
 }
 
-fn resources(group: &SecurityGroupUsage) -> String {
+fn resources(group: &SecurityGroupStatusRow) -> String {
     Vec::from_iter(group.resources.iter().cloned()).join(", ")
 }
 

@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::Serialize;
 
-use quorate_dynamodb::status_report::{PartitionStatusReport, TableStatusReport};
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_dynamodb::operator_table_status::{PartitionStatusReport, TableStatusReport};
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_network::{AddressStatus, NetworkStatus};
 use quorate_views::status::{
     ClusterStatus, MemberStatusRow, NodeSentinelStatus, NodeStatus, RegionStatus, region_status,
@@ -33,7 +33,7 @@ pub(crate) async fn show_status(args: RegionOutputArgs) -> anyhow::Result<()> {
         if args.region.as_ref().is_some_and(|wanted| *wanted != region) {
             continue;
         }
-        let followed = GatewayRegionClients::follow(&layout, &region)?;
+        let followed = GatewayInternalRpcClients::follow(&layout, &region)?;
         let surveyor = followed.partition_status_client();
         let mut status = region_status(&region, &followed.remote, Some(&surveyor)).await?;
         if let Some(running) = &running {

@@ -7,7 +7,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use quorate_base::RegionName;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_rds::clusters::model::SegmentRepairProgress;
 use quorate_views::status::{
     ClusterVolumeStatus, ProtectionGroupStatus, SegmentHealthState, SegmentStatus, VolumeLogStatus,
@@ -92,7 +92,7 @@ async fn show_one(cluster: &str, args: &RegionOutputArgs) -> anyhow::Result<()> 
 }
 
 async fn find(
-    region: &GatewayRegionClients,
+    region: &GatewayInternalRpcClients,
     cluster: &str,
 ) -> anyhow::Result<Option<ClusterVolumeStatus>> {
     let volumes = region_volumes(&region.remote).await?;
@@ -102,7 +102,7 @@ async fn find(
 /// Adds the growth rate of a volume's log, computed from a second status report. Without that report or a writer, the rate stays
 /// unset.
 async fn with_rate(
-    region: &GatewayRegionClients,
+    region: &GatewayInternalRpcClients,
     first: ClusterVolumeStatus,
 ) -> anyhow::Result<ClusterVolumeStatus> {
     let Some(before) = first.log else {

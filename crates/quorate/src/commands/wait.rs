@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 
 use quorate_base::NodeId;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_views::status::region_status;
 
 use crate::cli::WaitArgs;
@@ -19,7 +19,7 @@ const HEALTHY_FOR: Duration = Duration::from_secs(3);
 pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     layout.pick_region(None)?;
-    let regions = GatewayRegionClients::follow_all(&layout)?;
+    let regions = GatewayInternalRpcClients::follow_all(&layout)?;
     let began = Instant::now();
     let own: Vec<NodeId> = regions
         .iter()
@@ -52,7 +52,7 @@ pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
 }
 
 async fn lacks(
-    regions: &[GatewayRegionClients],
+    regions: &[GatewayInternalRpcClients],
     counts: &dyn Fn(Option<&NodeId>) -> bool,
 ) -> Vec<String> {
     let mut lacks = Vec::new();

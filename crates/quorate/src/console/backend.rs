@@ -9,32 +9,32 @@ use serde_json::json;
 
 use quorate_base::{AccountId, BoxedFuture, RegionName};
 use quorate_console::{
-    ConsoleBackend, FaultOrDrillAction, LiveState, LogTail, MemberRepairOperation,
-    NodeFaultOperation, ResourceCopiesRequest, SecurityGroupChangeRequest,
+    ConsoleBackend, CopyRepairToolRequest, FaultOrDrillAction, LiveState, LogTail,
+    MemberRepairOperation, NodeFaultOperation, SecurityGroupChangeRequest,
 };
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::control_socket_client::{ControlSocketCommand, ask_control};
-use quorate_installation::delivery_targets::ConfiguredReceivers;
+use quorate_installation::delivery_targets::DeliveryTargetNames;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_installation::region_links;
+use quorate_installation::region_link_setup;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_views::metrics::PrometheusExporter;
 
 use super::drills::ConsoleDrillRunner;
 use super::state_sections;
-use crate::copy_repair::{RegionNodeLiveness, ReplicatedResource};
 use crate::log_locations;
+use crate::operator_copy_tools::{CopyRepairRegionContext, ReplicatedResource};
 
 const LOG_LINES: usize = 200;
 
 /// The web console's access to one gateway: its state, and the actions that it offers.
 pub(crate) struct GatewayConsoleBackend {
     layout: DataFolder,
-    regions: Vec<GatewayRegionClients>,
+    regions: Vec<GatewayInternalRpcClients>,
     metrics: Arc<PrometheusExporter>,
     drills: ConsoleDrillRunner,
     endpoint_address: IpAddr,
-    receivers: ConfiguredReceivers,
+    receivers: DeliveryTargetNames,
     account: AccountId,
 }
 
@@ -42,7 +42,7 @@ impl GatewayConsoleBackend {
     pub(crate) fn new(
         layout: &DataFolder,
         config: &InstallationConfig,
-        regions: &[GatewayRegionClients],
+        regions: &[GatewayInternalRpcClients],
         metrics: Arc<PrometheusExporter>,
     ) -> GatewayConsoleBackend {
         GatewayConsoleBackend {
@@ -50,7 +50,7 @@ impl GatewayConsoleBackend {
             regions: regions.to_vec(),
             metrics,
             endpoint_address: config.endpoint_address,
-            receivers: ConfiguredReceivers::of(config),
+            receivers: DeliveryTargetNames::of(config),
             account: config.account_id.clone(),
             drills: ConsoleDrillRunner::new(layout.clone(), config.file.clone()),
         }
@@ -80,9 +80,9 @@ impl GatewayConsoleBackend {
     /// Cuts, delays or restores a link, in the directions that start in this gateway's regions.
     async fn link(&self, [a, b]: &[RegionName; 2], cut: bool, delay_ms: u64) -> anyhow::Result<()> {
         ensure!(
-            delay_ms <= region_links::DELAY_MS_MAX,
+            delay_ms <= region_link_setup::DELAY_MS_MAX,
             "a delay can be {} ms at most",
-            region_links::DELAY_MS_MAX
+            region_link_setup::DELAY_MS_MAX
         );
         let own = |name| self.regions.iter().find(|region| region.name() == name);
         own(a)
@@ -90,7 +90,7 @@ impl GatewayConsoleBackend {
             .with_context(|| format!("this gateway serves neither {a} nor {b}"))?;
         for (from, to) in [(a, b), (b, a)] {
             if let Some(from) = own(from) {
-                region_links::change(from, to, |link| {
+                region_link_setup::change(from, to, |link| {
                     (link.is_cut, link.delay_ms) = (cut, delay_ms)
                 })
                 .await?;
@@ -101,7 +101,7 @@ impl GatewayConsoleBackend {
 
     async fn use_copy_tool(
         &self,
-        request: ResourceCopiesRequest,
+        request: CopyRepairToolRequest,
     ) -> anyhow::Result<serde_json::Value> {
         let own = self
             .regions
@@ -109,7 +109,7 @@ impl GatewayConsoleBackend {
             .find(|own| *own.name() == request.region);
         let own = own.with_context(|| format!("this gateway does not serve {}", request.region))?;
         let resource = ReplicatedResource::find(
-            &[RegionNodeLiveness::read(own, &self.account).await?],
+            &[CopyRepairRegionContext::read(own, &self.account).await?],
             &request.resource,
         )
         .await?;
@@ -185,7 +185,7 @@ impl ConsoleBackend for GatewayConsoleBackend {
 
     fn copies(
         &self,
-        request: ResourceCopiesRequest,
+        request: CopyRepairToolRequest,
     ) -> BoxedFuture<'_, Result<serde_json::Value, String>> {
         Box::pin(async move {
             self.use_copy_tool(request)

@@ -12,9 +12,9 @@ use quorate_base::UnixMillis;
 use quorate_console::LiveState;
 use quorate_control::{CatalogError, RegionLink, View};
 use quorate_installation::control_socket_client::{ControlSocketCommand, ask_control};
-use quorate_installation::delivery_targets::ConfiguredReceivers;
+use quorate_installation::delivery_targets::DeliveryTargetNames;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_views::status::region_status;
 
 /// The key prefix of the sections of the console's state that this module refreshes.
@@ -38,13 +38,16 @@ impl Drop for ConsoleSectionsCleanupGuard<'_> {
 /// Refreshes the console's live state until the future is dropped.
 pub(super) async fn keep_fresh(
     layout: &DataFolder,
-    regions: &[GatewayRegionClients],
+    regions: &[GatewayInternalRpcClients],
     endpoint_address: IpAddr,
-    receivers: &ConfiguredReceivers,
+    receivers: &DeliveryTargetNames,
     board: &LiveState,
 ) {
     let _fresh = ConsoleSectionsCleanupGuard(board);
-    let names: Vec<_> = regions.iter().map(GatewayRegionClients::name).collect();
+    let names: Vec<_> = regions
+        .iter()
+        .map(GatewayInternalRpcClients::name)
+        .collect();
     let authorities = regions
         .iter()
         .map(|region| (region.name().as_str(), region.identity.root_pem()));
@@ -79,7 +82,11 @@ async fn processes(layout: DataFolder, board: LiveState) {
     }
 }
 
-async fn status(region: GatewayRegionClients, receivers: ConfiguredReceivers, board: LiveState) {
+async fn status(
+    region: GatewayInternalRpcClients,
+    receivers: DeliveryTargetNames,
+    board: LiveState,
+) {
     let key = format!("{LIVE}status/{}", region.name());
     let mut changes = region.remote.catalog().view().subscribe();
     loop {
@@ -107,7 +114,7 @@ async fn status(region: GatewayRegionClients, receivers: ConfiguredReceivers, bo
     }
 }
 
-async fn tables(region: GatewayRegionClients, board: LiveState) {
+async fn tables(region: GatewayInternalRpcClients, board: LiveState) {
     let key = format!("{LIVE}tables/{}", region.name());
     let surveyor = region.partition_status_client();
     loop {
@@ -121,7 +128,7 @@ async fn tables(region: GatewayRegionClients, board: LiveState) {
 }
 
 /// Publishes a region's events and inter-region links to the console, from the gateway's catalog view.
-async fn records(region: GatewayRegionClients, board: LiveState) {
+async fn records(region: GatewayInternalRpcClients, board: LiveState) {
     let view = region.remote.catalog().view().clone();
     let mut changes = view.subscribe();
     loop {

@@ -17,7 +17,7 @@ const ASK_EVERY: Duration = Duration::from_millis(30);
 
 /// A simulated power outage of one replication group in one zone. Id in the catalog: that of the FIS fault.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct CacheOutageRecord {
+pub(super) struct FisCacheOutageRecord {
     pub(super) group: String,
     /// The group's resource id, which prefixes the folder names of its members.
     pub(super) resource_id: String,
@@ -25,7 +25,7 @@ pub(super) struct CacheOutageRecord {
     pub(super) duration_ms: u64,
 }
 
-impl Record for CacheOutageRecord {
+impl Record for FisCacheOutageRecord {
     const TABLE: &'static str = "fis/outage";
     const VERSION: u32 = 1;
 }
@@ -45,7 +45,7 @@ pub(super) async fn begin(
     let catalog = reach.remote.catalog();
     let cache = catalog.read::<Cache>(group).await?;
     let cache = cache.ok_or_else(|| FaultError(String::from("It does not exist any more.")))?;
-    let outage = CacheOutageRecord {
+    let outage = FisCacheOutageRecord {
         group: group.to_owned(),
         resource_id: cache.record.resource_id,
         zone: zone.clone(),
@@ -63,7 +63,7 @@ pub(super) async fn begin(
 
 /// Ends a simulated power outage. Returns once no live node keeps the engines frozen.
 pub(super) async fn end(reach: &FisRegionClients, id: &str) -> Result<(), FaultError> {
-    let txn = Txn::new().discard::<CacheOutageRecord>(id);
+    let txn = Txn::new().discard::<FisCacheOutageRecord>(id);
     reach.remote.catalog().commit(txn).await?;
     let key = report_key(id);
     let late = late_node(reach, |session| session.observed.contains_key(&key)).await?;

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use quorate_base::{BoxedFuture, RegionName};
 use quorate_control::RemoteCatalog;
 use quorate_fis::{
-    FaultError, FaultInjector, FisRegion, FisService, ResourceObservation, ReversibleFault,
-    SharedFaultClaim, TargetKind,
+    FaultError, FaultInjector, FisRegionDependencies, FisService, ResourceObservation,
+    ReversibleFault, SharedFaultClaim, TargetKind,
 };
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_region::transport::RpcClient;
 use quorate_wire::service::AwsService;
 
-use crate::fis::{cache_outage, link_cuts, observations};
+use crate::fis::{cache_outage, observations, region_link_cuts};
 
 /// The clients for reaching one region.
 #[derive(Clone)]
@@ -22,7 +22,7 @@ pub(super) struct FisRegionClients {
     pub(super) caller: Arc<RpcClient>,
 }
 
-struct RegionFaultInjector {
+struct FisRegionFaultInjector {
     own: FisRegionClients,
     /// All regions that the gateway serves, including the experiment's region.
     served: Vec<FisRegionClients>,
@@ -30,21 +30,21 @@ struct RegionFaultInjector {
 
 /// Creates a gateway's Fault Injection Service (FIS), which calls the other services in `apis`.
 pub(crate) fn fis_service(
-    regions: &[GatewayRegionClients],
+    regions: &[GatewayInternalRpcClients],
     apis: &[Arc<dyn AwsService>],
 ) -> Arc<dyn AwsService> {
-    let reach = |region: &GatewayRegionClients| FisRegionClients {
+    let reach = |region: &GatewayInternalRpcClients| FisRegionClients {
         name: region.name().clone(),
         remote: region.remote.clone(),
         caller: region.caller.clone(),
     };
-    let of_region = |region: &GatewayRegionClients| {
-        Arc::new(FisRegion {
+    let of_region = |region: &GatewayInternalRpcClients| {
+        Arc::new(FisRegionDependencies {
             name: region.name().clone(),
             zones: region.identity.map.zones(),
             catalog: region.remote.catalog(),
             apis: apis.to_vec(),
-            world: Arc::new(RegionFaultInjector {
+            world: Arc::new(FisRegionFaultInjector {
                 own: reach(region),
                 served: regions.iter().map(reach).collect(),
             }),
@@ -53,7 +53,7 @@ pub(crate) fn fis_service(
     FisService::start(regions.iter().map(of_region).collect()).into_service()
 }
 
-impl FaultInjector for RegionFaultInjector {
+impl FaultInjector for FisRegionFaultInjector {
     fn inject<'a>(
         &'a self,
         hold: &'a SharedFaultClaim,
@@ -63,7 +63,7 @@ impl FaultInjector for RegionFaultInjector {
                 cache_outage::begin(&self.own, hold, group, zone).await?;
                 Ok(String::new())
             }),
-            ReversibleFault::Isolation(others) => Box::pin(link_cuts::isolate(
+            ReversibleFault::Isolation(others) => Box::pin(region_link_cuts::isolate(
                 &self.own,
                 others,
                 &self.served,
@@ -75,9 +75,12 @@ impl FaultInjector for RegionFaultInjector {
     fn undo<'a>(&'a self, hold: &'a SharedFaultClaim) -> BoxedFuture<'a, Result<(), FaultError>> {
         match &hold.fault {
             ReversibleFault::Power { .. } => Box::pin(cache_outage::end(&self.own, &hold.id)),
-            ReversibleFault::Isolation(others) => {
-                Box::pin(link_cuts::rejoin(&self.own, others, &self.served, &hold.id))
-            }
+            ReversibleFault::Isolation(others) => Box::pin(region_link_cuts::rejoin(
+                &self.own,
+                others,
+                &self.served,
+                &hold.id,
+            )),
         }
     }
 

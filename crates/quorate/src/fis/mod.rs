@@ -2,9 +2,9 @@
 
 mod cache_outage;
 mod fault_injector;
-mod link_cuts;
 mod observations;
 mod outage_executor;
+mod region_link_cuts;
 
 pub(crate) use fault_injector::fis_service;
 pub(crate) use outage_executor::follow_outages;

@@ -1,11 +1,11 @@
 //! Observes a region for FIS experiments, from the data of `quorate status`.
 
-use quorate_dynamodb::status_report::{TableStatusCollector, TableStatusReport};
+use quorate_dynamodb::operator_table_status::{TableStatusCollector, TableStatusReport};
 use quorate_fis::{FaultError, ResourceObservation, TargetKind};
 use quorate_views::metrics::ResourceMemberHealth;
 use quorate_views::status::{MemberStatusRow, RegionStatus, region_status};
 
-use crate::fis::cache_outage::CacheOutageRecord;
+use crate::fis::cache_outage::FisCacheOutageRecord;
 use crate::fis::fault_injector::FisRegionClients;
 
 /// A member in one of these states has not recovered from a fault.
@@ -36,7 +36,7 @@ pub(super) async fn of_engines(
     };
     // Treat the cache nodes in a zone with a simulated power outage as down at once. Their agents report a frozen engine only after
     // its health check has timed out.
-    for outage in catalog.view().list::<CacheOutageRecord>()? {
+    for outage in catalog.view().list::<FisCacheOutageRecord>()? {
         if resource.kind == "cache" && outage.record.group == id {
             let zone = Some(outage.record.zone);
             for member in resource.members.iter_mut().filter(|m| m.zone == zone) {

@@ -14,8 +14,8 @@ use quorate_base::ZoneName;
 use quorate_control::{CatalogError, NodeLeaseHandle, View};
 use quorate_installation::process_tree::{process_tree, signal_tree};
 
-use crate::agents::AgentDependencies;
-use crate::fis::cache_outage::{CacheOutageRecord, report_key};
+use crate::agents::AgentStartupInputs;
+use crate::fis::cache_outage::{FisCacheOutageRecord, report_key};
 
 /// The polling interval for engines that were started during an outage.
 const FREEZE_EVERY: Duration = Duration::from_millis(500);
@@ -36,7 +36,7 @@ struct CacheOutageExecutor {
 /// Applies FIS's simulated power outages of this zone to the node's caches, until `stop`. All outages end then, because a frozen
 /// engine could not shut down cleanly.
 pub(crate) fn follow_outages(
-    parts: &AgentDependencies<'_>,
+    parts: &AgentStartupInputs<'_>,
     stop: CancellationToken,
 ) -> impl Future<Output = ()> + use<> {
     let switch = CacheOutageExecutor {
@@ -77,7 +77,7 @@ impl CacheOutageExecutor {
         view: &View,
         zone: &ZoneName,
     ) -> Result<BTreeMap<String, String>, CatalogError> {
-        let mut outages = view.list::<CacheOutageRecord>()?;
+        let mut outages = view.list::<FisCacheOutageRecord>()?;
         outages.retain(|outage| outage.record.zone == *zone);
         self.seen
             .retain(|id, _| outages.iter().any(|o| o.id == *id));

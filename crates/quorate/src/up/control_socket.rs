@@ -6,11 +6,11 @@ use tokio::net::{UnixListener, UnixStream};
 
 use quorate_console::NodeFaultOperation;
 use quorate_installation::control_socket_client::{
-    ControlSocketCommand, LINE_BYTES_MAX, NodeListingRow, ZoneCommandReply,
+    ControlSocketCommand, ControlSocketReply, LINE_BYTES_MAX, NodeListingRow,
 };
 use quorate_installation::process_tree::{engines_below, mounts_below};
 
-use crate::up::node_supervisor::{NodeSelector, NodeSupervisor};
+use crate::up::node_supervisor::{NodeSupervisor, ZoneCommandScope};
 
 /// Serves zone commands on the control socket of `quorate up`, until the future is dropped.
 pub(crate) async fn serve_control(listener: UnixListener, children: NodeSupervisor) {
@@ -34,10 +34,10 @@ async fn answer(stream: UnixStream, children: &NodeSupervisor) -> anyhow::Result
         .read_line(&mut line)
         .await?;
     let answer = match serde_json::from_str::<ControlSocketCommand>(&line) {
-        Err(e) => ZoneCommandReply::Failed(format!("not understood: {e}")),
+        Err(e) => ControlSocketReply::Failed(format!("not understood: {e}")),
         Ok(action) => match act(&action, children).await {
-            Ok(rows) => ZoneCommandReply::Done(rows),
-            Err(e) => ZoneCommandReply::Failed(e.to_string()),
+            Ok(rows) => ControlSocketReply::Done(rows),
+            Err(e) => ControlSocketReply::Failed(e.to_string()),
         },
     };
     write.write_all(&serde_json::to_vec(&answer)?).await?;
@@ -51,13 +51,19 @@ async fn act(
     let (nodes, verb) = match action.clone() {
         ControlSocketCommand::States => return Ok(children.states().await),
         ControlSocketCommand::List => return Ok(with_engines(children.states().await)),
-        ControlSocketCommand::Kill(zone) => (NodeSelector::Zone(zone), NodeFaultOperation::Kill),
-        ControlSocketCommand::Start(zone) => (NodeSelector::Zone(zone), NodeFaultOperation::Start),
-        ControlSocketCommand::Pause(zone) => (NodeSelector::Zone(zone), NodeFaultOperation::Pause),
-        ControlSocketCommand::Resume(zone) => {
-            (NodeSelector::Zone(zone), NodeFaultOperation::Resume)
+        ControlSocketCommand::Kill(zone) => {
+            (ZoneCommandScope::Zone(zone), NodeFaultOperation::Kill)
         }
-        ControlSocketCommand::Node(node, verb) => (NodeSelector::One(node), verb),
+        ControlSocketCommand::Start(zone) => {
+            (ZoneCommandScope::Zone(zone), NodeFaultOperation::Start)
+        }
+        ControlSocketCommand::Pause(zone) => {
+            (ZoneCommandScope::Zone(zone), NodeFaultOperation::Pause)
+        }
+        ControlSocketCommand::Resume(zone) => {
+            (ZoneCommandScope::Zone(zone), NodeFaultOperation::Resume)
+        }
+        ControlSocketCommand::Node(node, verb) => (ZoneCommandScope::One(node), verb),
     };
     match verb {
         NodeFaultOperation::Kill => children.kill(&nodes).await?,

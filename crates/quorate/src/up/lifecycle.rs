@@ -13,12 +13,12 @@ use quorate_base::{NodeId, RegionName};
 use quorate_elasticache::model::HostEngineList as CacheHost;
 use quorate_engines::{EngineOsAccount, remove_leftovers};
 use quorate_gateway::front_door::ApiBackends;
-use quorate_installation::access_keys;
+use quorate_installation::access_key_generation;
 use quorate_installation::aws_api_client::ApiClient;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::{DataFolder, InitialAccessKey, RunningProcessRecord};
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_installation::region_links::link_all;
+use quorate_installation::region_link_setup::link_all;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_rds::model::HostEngineList;
 use quorate_recovery::{ArchiveKeyPresence, flush, key_state, make_key_private, protect};
 
@@ -66,7 +66,7 @@ impl ResetSurvivingUpState {
     ) -> anyhow::Result<RegionStopReason> {
         let layout = &self.layout;
         let ends = stop.child_token();
-        let follow = |region| GatewayRegionClients::follow(layout, region);
+        let follow = |region| GatewayInternalRpcClients::follow(layout, region);
         let control = listen_control(layout)?;
         let children = NodeSupervisor::new(
             layout.clone(),
@@ -140,7 +140,7 @@ impl ResetSurvivingUpState {
 
     async fn get_ready(
         &self,
-        regions: &[GatewayRegionClients],
+        regions: &[GatewayInternalRpcClients],
         backends: ApiBackends,
         mut running: RunningProcessRecord,
     ) -> anyhow::Result<()> {
@@ -189,7 +189,7 @@ impl ResetSurvivingUpState {
         Ok(())
     }
 
-    async fn set_up(&self, regions: &[GatewayRegionClients]) -> anyhow::Result<()> {
+    async fn set_up(&self, regions: &[GatewayInternalRpcClients]) -> anyhow::Result<()> {
         store_key(regions, &self.layout.credentials()?, &self.config).await;
         for region in regions {
             tokio::join!(give_key(&self.layout, region), hosts_known(region)).0?;
@@ -206,13 +206,13 @@ impl ResetSurvivingUpState {
 
 /// Returns when every region has this access key.
 pub(crate) async fn store_key(
-    regions: &[GatewayRegionClients],
+    regions: &[GatewayInternalRpcClients],
     key: &InitialAccessKey,
     config: &InstallationConfig,
 ) {
     for region in regions {
         while let Err(error) =
-            access_keys::store(&region.remote.catalog(), key, &config.account_id).await
+            access_key_generation::store(&region.remote.catalog(), key, &config.account_id).await
         {
             tracing::debug!(%error, "the access key is not stored yet");
             tokio::time::sleep(RETRY).await;
@@ -223,7 +223,7 @@ pub(crate) async fn store_key(
 /// Creates the archive's encryption key for a region, unless it has one: the operator may have moved the key file elsewhere.
 pub(crate) async fn give_key(
     layout: &DataFolder,
-    region: &GatewayRegionClients,
+    region: &GatewayInternalRpcClients,
 ) -> anyhow::Result<()> {
     if key_state(layout, &region.remote.catalog()).await? == ArchiveKeyPresence::None {
         protect(layout, region).await?;
@@ -233,7 +233,7 @@ pub(crate) async fn give_key(
 
 /// Waits until every node has reported its host's engines, so that the first instance can be placed. It has a timeout, since a
 /// killed zone may stay down.
-async fn hosts_known(region: &GatewayRegionClients) {
+async fn hosts_known(region: &GatewayInternalRpcClients) {
     let view = region.remote.catalog().view().clone();
     let nodes = region.identity.map.nodes.len();
     let mut wakeup = view.subscribe();

@@ -2,7 +2,7 @@
 //!
 //! Owns its children: they end with it, however it ends (their standard input closes).
 
-mod container_network;
+mod container_network_detection;
 mod control_socket;
 mod init_scripts;
 mod lifecycle;

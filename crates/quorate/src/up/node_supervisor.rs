@@ -61,18 +61,18 @@ impl RestartBackoff {
 }
 
 /// Selects the nodes that a zone command applies to.
-pub(crate) enum NodeSelector {
+pub(crate) enum ZoneCommandScope {
     All,
     Zone(ZoneName),
     One(NodeId),
 }
 
-impl NodeSelector {
+impl ZoneCommandScope {
     pub(crate) fn has(&self, node: &NodeId) -> bool {
         match self {
-            NodeSelector::All => true,
-            NodeSelector::Zone(zone) => node.zone() == *zone,
-            NodeSelector::One(one) => node == one,
+            ZoneCommandScope::All => true,
+            ZoneCommandScope::Zone(zone) => node.zone() == *zone,
+            ZoneCommandScope::One(one) => node == one,
         }
     }
 }
@@ -225,16 +225,20 @@ impl NodeSupervisor {
     }
 
     /// SIGKILL to nodes and all their engines at once.
-    pub(crate) async fn kill(&self, which: &NodeSelector) -> anyhow::Result<()> {
+    pub(crate) async fn kill(&self, which: &ZoneCommandScope) -> anyhow::Result<()> {
         self.kill_with(which, kill_tree).await
     }
 
     /// Ends all nodes at once, because their data is about to be removed.
     pub(crate) async fn discard_all(&self) -> anyhow::Result<()> {
-        self.kill_with(&NodeSelector::All, discard_tree).await
+        self.kill_with(&ZoneCommandScope::All, discard_tree).await
     }
 
-    async fn kill_with(&self, which: &NodeSelector, kill: fn(i32) -> bool) -> anyhow::Result<()> {
+    async fn kill_with(
+        &self,
+        which: &ZoneCommandScope,
+        kill: fn(i32) -> bool,
+    ) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
         // Kill the nodes concurrently, or the region would treat the later ones as survivors.
         let mut killing = Vec::new();
@@ -269,7 +273,7 @@ impl NodeSupervisor {
     }
 
     /// Starts those of the nodes that are down.
-    pub(crate) async fn start(&self, which: &NodeSelector) -> anyhow::Result<()> {
+    pub(crate) async fn start(&self, which: &ZoneCommandScope) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
         for (node, child) in chosen(&mut nodes, which)? {
             self.start_node(node, child).await?;
@@ -278,7 +282,11 @@ impl NodeSupervisor {
     }
 
     /// SIGSTOP or SIGCONT to nodes and all their engines.
-    pub(crate) async fn signal(&self, which: &NodeSelector, signal: Signal) -> anyhow::Result<()> {
+    pub(crate) async fn signal(
+        &self,
+        which: &ZoneCommandScope,
+        signal: Signal,
+    ) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
         for (node, child) in chosen(&mut nodes, which)? {
             if let Some(pid) = pid(child) {
@@ -348,13 +356,13 @@ impl NodeSupervisor {
 
 fn chosen<'a>(
     nodes: &'a mut BTreeMap<NodeId, Option<Child>>,
-    which: &'a NodeSelector,
+    which: &'a ZoneCommandScope,
 ) -> anyhow::Result<impl Iterator<Item = (&'a NodeId, &'a mut Option<Child>)>> {
     if !nodes.keys().any(|node| which.has(node)) {
         let zone = match which {
-            NodeSelector::All => bail!("there are no nodes"),
-            NodeSelector::Zone(zone) => zone,
-            NodeSelector::One(node) => {
+            ZoneCommandScope::All => bail!("there are no nodes"),
+            ZoneCommandScope::Zone(zone) => zone,
+            ZoneCommandScope::One(node) => {
                 bail!("there is no node {node}: `quorate zone list` shows all nodes")
             }
         };

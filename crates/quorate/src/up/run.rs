@@ -6,20 +6,20 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use tokio_util::sync::CancellationToken;
 
-use quorate_gateway::forward::DEFAULT;
+use quorate_gateway::aws_forwarding::DEFAULT;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::layout::{DataFolder, InitialAccessKey};
 use quorate_installation::region_setup::{
     ensure_credentials, ensure_region, make_open_folder, make_own_folder,
 };
-use quorate_installation::{access_keys, test_mode_folder};
+use quorate_installation::{access_key_generation, test_mode_folder};
 
-use crate::cli::{PublishedPortsMode, UpArgs};
+use crate::cli::{BehindPublishedPorts, UpArgs};
 use crate::gateway::BoundApiPort;
 use crate::output::say;
 use crate::shutdown;
-use crate::up::container_network::has_own_network;
+use crate::up::container_network_detection::has_own_network;
 use crate::up::lifecycle::{RegionStopReason, ResetSurvivingUpState};
 use crate::up::moto::MotoServer;
 
@@ -78,10 +78,10 @@ fn configure(args: &UpArgs) -> anyhow::Result<InstallationConfig> {
         .then_some(quorate_iam::PolicyEnforcementMode::Off));
     config.endpoint_ports = args.endpoint_ports.unwrap_or(config.endpoint_ports);
     let is_published = match args.publish {
-        PublishedPortsMode::Yes => true,
-        PublishedPortsMode::No => false,
+        BehindPublishedPorts::Yes => true,
+        BehindPublishedPorts::No => false,
         // Publish a container's ports automatically only if the operator has left the endpoint address at loopback.
-        PublishedPortsMode::Auto => config.endpoint_address.is_loopback() && has_own_network()?,
+        BehindPublishedPorts::Auto => config.endpoint_address.is_loopback() && has_own_network()?,
     };
     if is_published {
         config.publish();
@@ -126,7 +126,7 @@ async fn run_in(
         make_own_folder(&layout.archive())?;
     }
     if layout.regions().is_empty() {
-        crate::archive_check::refuse_unfit_bucket(&config).await?;
+        crate::archive_startup_check::refuse_unfit_bucket(&config).await?;
     }
     // Test mode needs a stored access key too, because engines check IAM tokens against a real key in every mode.
     let usual = || {
@@ -135,7 +135,7 @@ async fn run_in(
             secret_access_key: String::from("test"),
         })
     };
-    match access_keys::chosen(args.gateway.key_file.as_deref())?.or_else(usual) {
+    match access_key_generation::chosen(args.gateway.key_file.as_deref())?.or_else(usual) {
         Some(key) => layout.save_credentials(&key)?,
         None => drop(ensure_credentials(&layout)?),
     }

@@ -9,10 +9,10 @@ use anyhow::Context;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin};
 use tokio::task::JoinSet;
 
-use quorate_aurora::mount_protocol::{MountEvent, MountProcessCommand, MountSpec};
+use quorate_aurora::mount_protocol::{MountControlMessage, MountEvent, MountSpec};
 use quorate_installation::process_tree::runs;
-use quorate_installation::region_clients::keep_directory;
-use quorate_region::ProcessIdentity;
+use quorate_installation::region_rpc_clients::keep_directory;
+use quorate_region::ProcessTlsIdentity;
 use quorate_region::transport::RpcClient;
 use quorate_volume::{PageIoError, VolumeOpenError};
 
@@ -80,7 +80,7 @@ async fn run() -> anyhow::Result<()> {
     };
     let spec: MountSpec =
         serde_json::from_str(&line).context("unreadable description of a mount")?;
-    let identity = ProcessIdentity::load(&spec.identity)?;
+    let identity = ProcessTlsIdentity::load(&spec.identity)?;
     let caller = Arc::new(RpcClient::new(&identity)?);
     if let Some(folder) = spec.identity.parent() {
         keep_directory(&caller, folder)?;
@@ -119,8 +119,8 @@ async fn execute_commands(
         };
         let Some(line) = line else { return Ok(()) };
         match serde_json::from_str(&line).context("unreadable order to a mount")? {
-            MountProcessCommand::Layout(layout) => storage.set_layout(layout),
-            MountProcessCommand::Step(number, step) => {
+            MountControlMessage::Layout(layout) => storage.set_layout(layout),
+            MountControlMessage::Step(number, step) => {
                 drop(steps.spawn(storage.clone().take_step(number, step)))
             }
         }

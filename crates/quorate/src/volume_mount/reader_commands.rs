@@ -4,10 +4,12 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
-use quorate_aurora::mount_protocol::{MountEvent, ReaderMountProcessCommand};
+use quorate_aurora::mount_protocol::{MountEvent, ReaderMountControlMessage};
 use quorate_postgres::standby_page_sharing;
-use quorate_volume::{VolumeLayout, VolumeReadView, WritableVolume};
-use quorate_volume_fs::{FileSharingRules, FileSystem, ReaderFileSystem, RedundantWriteRule};
+use quorate_volume::{VolumeReadView, VolumeSegmentLayout, WritableVolume};
+use quorate_volume_fs::{
+    FileSharingRules, FileSystem, ReaderFileSystem, ReaderWriteRedundancyRule,
+};
 use tokio::task::spawn_blocking;
 
 use super::process::report;
@@ -20,13 +22,13 @@ pub(super) const SHARING: FileSharingRules = FileSharingRules {
     checkpoint_bytes: standby_page_sharing::CHECKPOINT_BYTES,
 };
 
-fn kind_of(path: &str) -> Option<RedundantWriteRule> {
+fn kind_of(path: &str) -> Option<ReaderWriteRedundancyRule> {
     if standby_page_sharing::has_versions(path) {
-        Some(RedundantWriteRule::Versioned)
+        Some(ReaderWriteRedundancyRule::Versioned)
     } else if standby_page_sharing::is_log(path) {
-        Some(RedundantWriteRule::Log)
+        Some(ReaderWriteRedundancyRule::Log)
     } else {
-        standby_page_sharing::is_replayed(path).then_some(RedundantWriteRule::Plain)
+        standby_page_sharing::is_replayed(path).then_some(ReaderWriteRedundancyRule::Plain)
     }
 }
 
@@ -46,14 +48,14 @@ fn check_settled(reader: &FileSystem, volume: &FileSystem) -> anyhow::Result<()>
     Ok(())
 }
 
-type BlockingMountStep = fn(&MountStorage, &ReaderFileSystem) -> anyhow::Result<()>;
+type BlockingReaderMountCommand = fn(&MountStorage, &ReaderFileSystem) -> anyhow::Result<()>;
 
 impl MountStorage {
     /// Executes one command of a reader's mount, and reports its result. A returned error ends the mount.
     pub(super) async fn take_step(
         self: Arc<Self>,
         number: u64,
-        step: ReaderMountProcessCommand,
+        step: ReaderMountControlMessage,
     ) -> anyhow::Result<()> {
         let begun = Instant::now();
         let follower = self
@@ -61,25 +63,25 @@ impl MountStorage {
             .follower
             .clone()
             .context("the mount does not follow the volume")?;
-        let blocking = |step: BlockingMountStep| {
+        let blocking = |step: BlockingReaderMountCommand| {
             let storage = self.clone();
             let follower = follower.clone();
             spawn_blocking(move || step(&storage, &follower))
         };
         let done = match &step {
-            ReaderMountProcessCommand::OpenView(layout) => {
+            ReaderMountControlMessage::OpenView(layout) => {
                 self.open_view(follower.clone(), layout.clone()).await
             }
-            ReaderMountProcessCommand::MoveView => blocking(MountStorage::move_view).await?,
-            ReaderMountProcessCommand::Seal(epoch, layout) => {
+            ReaderMountControlMessage::MoveView => blocking(MountStorage::move_view).await?,
+            ReaderMountControlMessage::Seal(epoch, layout) => {
                 self.open_volume(*epoch, layout.clone()).await?;
                 Ok(())
             }
-            ReaderMountProcessCommand::InheritLog => blocking(MountStorage::inherit_log).await?,
-            ReaderMountProcessCommand::HandOver => blocking(MountStorage::hand_over).await?,
-            ReaderMountProcessCommand::Remount => blocking(|storage, _| storage.remount()).await?,
+            ReaderMountControlMessage::InheritLog => blocking(MountStorage::inherit_log).await?,
+            ReaderMountControlMessage::HandOver => blocking(MountStorage::hand_over).await?,
+            ReaderMountControlMessage::Remount => blocking(|storage, _| storage.remount()).await?,
         };
-        let is_handed_over = step == ReaderMountProcessCommand::HandOver && done.is_ok();
+        let is_handed_over = step == ReaderMountControlMessage::HandOver && done.is_ok();
         self.report_status();
         report(&MountEvent::Done(
             number,
@@ -96,7 +98,7 @@ impl MountStorage {
     async fn open_view(
         &self,
         follower: Arc<ReaderFileSystem>,
-        layout: VolumeLayout,
+        layout: VolumeSegmentLayout,
     ) -> anyhow::Result<()> {
         let stamp = spawn_blocking(move || follower.stamp()).await?;
         let caller = self.caller.clone();

@@ -10,7 +10,7 @@ use quorate_aurora::mount_protocol::{MountEvent, MountMode, MountSpec};
 use quorate_region::transport::RpcClient;
 use quorate_volume::protocol::{Lsn, VolumeEpoch};
 use quorate_volume::{
-    PageDevice, PageIoError, VolumeLayout, VolumeOpenOptions, VolumeReadView, WritableVolume,
+    PageDevice, PageIoError, VolumeOpenOptions, VolumeReadView, VolumeSegmentLayout, WritableVolume,
 };
 use quorate_volume_fs::fuse::{MountOptions, MountUser, MountedFileSystem, mount};
 use quorate_volume_fs::{
@@ -31,11 +31,11 @@ pub(super) struct MountStorage {
     pub(super) spec: MountSpec,
     pub(super) caller: Arc<RpcClient>,
     pub(super) volume: SetOnce<Arc<WritableVolume>>,
-    state: Mutex<MountStorageState>,
+    state: Mutex<MountViewsAndOverlay>,
 }
 
 #[derive(Default)]
-pub(super) struct MountStorageState {
+pub(super) struct MountViewsAndOverlay {
     views: Vec<Weak<VolumeReadView>>,
     pub(super) overlay: Weak<CopyOnWriteOverlay>,
     mounted: Option<MountedFileSystem>,
@@ -58,7 +58,7 @@ impl MountStorage {
         }
     }
 
-    pub(super) fn state(&self) -> MutexGuard<'_, MountStorageState> {
+    pub(super) fn state(&self) -> MutexGuard<'_, MountViewsAndOverlay> {
         self.state.lock().expect("no holder panics")
     }
 
@@ -123,7 +123,7 @@ impl MountStorage {
     pub(super) async fn open_volume(
         &self,
         epoch: VolumeEpoch,
-        layout: VolumeLayout,
+        layout: VolumeSegmentLayout,
     ) -> anyhow::Result<Arc<WritableVolume>> {
         let options = VolumeOpenOptions {
             own: self.spec.node.clone(),
@@ -196,7 +196,7 @@ impl MountStorage {
         Ok(mounted.map_or(Ok(()), MountedFileSystem::detach)?)
     }
 
-    pub(super) fn set_layout(&self, layout: VolumeLayout) {
+    pub(super) fn set_layout(&self, layout: VolumeSegmentLayout) {
         for view in self.state().views.iter().filter_map(Weak::upgrade) {
             view.set_layout(layout.clone());
         }

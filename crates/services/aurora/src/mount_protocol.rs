@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::NodeId;
 use quorate_volume::protocol::{Lsn, VolumeEpoch};
-use quorate_volume::{VolumeLayout, VolumeStatus};
+use quorate_volume::{VolumeSegmentLayout, VolumeStatus};
 
 /// The subcommand that runs a mount process.
 pub const MOUNT_COMMAND: &str = "volume-mount";
@@ -22,7 +22,7 @@ pub struct MountSpec {
     /// The node on which the mount process runs.
     pub node: NodeId,
     /// Where the volume's segments lie.
-    pub layout: VolumeLayout,
+    pub layout: VolumeSegmentLayout,
     /// Where it is mounted: an empty folder.
     pub mountpoint: PathBuf,
     /// The uid and gid that own the file system's root.
@@ -55,7 +55,7 @@ pub enum MountMode {
         /// Whether the cluster has no writer that this reader could catch up from. The reader's snapshot of the volume must then
         /// include all acknowledged writes.
         alone: bool,
-        /// Whether the reader's mount can switch to newer snapshots of the volume and be promoted ([`ReaderMountProcessCommand`]s). That needs an
+        /// Whether the reader's mount can switch to newer snapshots of the volume and be promoted ([`ReaderMountControlMessage`]s). That needs an
         /// engine that keeps its files equal to the writer's, block by block.
         follows: bool,
     },
@@ -64,26 +64,26 @@ pub enum MountMode {
 /// A command to a running mount process: any line of its input after the first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum MountProcessCommand {
+pub enum MountControlMessage {
     /// Use this new placement of the volume's segments, because some were added or replaced.
-    Layout(VolumeLayout),
+    Layout(VolumeSegmentLayout),
     /// A command for a reader's mount, answered by [`MountEvent::Done`] with the same number.
-    Step(u64, ReaderMountProcessCommand),
+    Step(u64, ReaderMountControlMessage),
 }
 
 /// A command that switches a reader's mount to a newer snapshot (view) of the volume, or advances its promotion
 /// (`docs/design/aurora-clusters.md`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum ReaderMountProcessCommand {
+pub enum ReaderMountControlMessage {
     /// Open a new read snapshot (view) of the volume, with all acknowledged writes.
-    OpenView(VolumeLayout),
+    OpenView(VolumeSegmentLayout),
     /// Switch the mount to the volume snapshot (view) that `OpenView` opened. The engine must have replayed the writer's log up to
     /// that snapshot.
     MoveView,
     /// Open the volume for writing, at an epoch that the catalog assigned for this reader's promotion. That fences the old writer.
     /// The mount keeps serving the reader's files.
-    Seal(VolumeEpoch, VolumeLayout),
+    Seal(VolumeEpoch, VolumeSegmentLayout),
     /// Add the WAL that the volume has and the reader lacks to the reader's files. The old writer must be fenced already.
     InheritLog,
     /// Make the promoted reader's files the volume's content. The engine must have replayed all of the log.

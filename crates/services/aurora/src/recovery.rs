@@ -5,21 +5,21 @@ use std::collections::BTreeSet;
 use quorate_backup::{ArchivedLogRun, cut_missing, decide_restore, end_chain, restorable};
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedResourceBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy,
-    DamageRemedy, Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord,
-    View, is_object_of, key_of,
+    BackupDamage, CatalogError, CatalogRewriteDraft, DamagedBackupRemedy, ObjectsNeededForRestore,
+    Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, RestorableBackupSummary,
+    StoredRecord, View, is_object_of, key_of,
 };
 use quorate_rds::clusters::backup_roles::bases_of;
 use quorate_rds::clusters::model::{
-    Cluster, ClusterContinuousBackup, ClusterMemberRunIntent, ClusterRestore, ClusterRestoreSource,
-    ClusterSnapshot, ClusterStatus, ClusterUpgradeHistory, LostVolumeBackup, ProtectionGroup,
-    SnapshotArchiveLayout, VolumeRecord,
+    Cluster, ClusterContinuousBackup, ClusterRestore, ClusterRestoreSource, ClusterSnapshot,
+    ClusterStatus, ClusterUpgradeHistory, MemberDeletionIntent, ProtectionGroup,
+    RetainedPreLossBackup, SnapshotArchiveLayout, VolumeRecord,
 };
 use quorate_rds::clusters::record_changes;
 use quorate_rds::events::{RegionAccount, cluster_event};
 use quorate_rds::model::{
-    CopyLifecycleState, DesiredInstanceState, EngineParameterStatus, EventCategory, InstanceStatus,
-    SnapshotStatus,
+    DesiredInstanceState, EngineParameterStatus, EventCategory, InstanceMemberLifecycle,
+    InstanceStatus, SnapshotStatus,
 };
 use quorate_rds::offerings::is_of_other_format;
 use quorate_rds::recovery::{ANY_AGE_DAYS, FORKED, archived_log};
@@ -30,9 +30,9 @@ use quorate_volume::protocol::WRITE_QUORUM;
 const MEMBERSHIP_GAP: u32 = 16;
 
 /// The hook through which disaster recovery handles Aurora clusters.
-pub struct ClusterRecoveryHooks;
+pub struct ClusterDisasterRecovery;
 
-impl RecoveryHooks for ClusterRecoveryHooks {
+impl RecoveryHooks for ClusterDisasterRecovery {
     fn kind(&self) -> &'static str {
         "cluster"
     }
@@ -45,7 +45,7 @@ impl RecoveryHooks for ClusterRecoveryHooks {
         &[ClusterSnapshot::TABLE, ClusterContinuousBackup::TABLE]
     }
 
-    fn redact_encrypted(&self, backups: &mut CatalogWorkingCopy) -> Result<(), CatalogError> {
+    fn redact_encrypted(&self, backups: &mut CatalogRewriteDraft) -> Result<(), CatalogError> {
         backups.change_all(|snapshot: &mut ClusterSnapshot| {
             if snapshot.settings.storage_encrypted {
                 snapshot.settings.master_verifier = Default::default();
@@ -68,12 +68,12 @@ impl RecoveryHooks for ClusterRecoveryHooks {
 
     fn archived(
         &self,
-        backups: &CatalogWorkingCopy,
-    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError> {
+        backups: &CatalogRewriteDraft,
+    ) -> Result<Vec<RestorableBackupSummary>, CatalogError> {
         let snapshots = backups.list::<ClusterSnapshot>()?;
         let row = |stored: &StoredRecord<ClusterSnapshot>| {
             let (image, at) = usable(&stored.record)?;
-            Some(ArchivedResourceBackup::snapshot(
+            Some(RestorableBackupSummary::snapshot(
                 &stored.id,
                 &stored.record.cluster,
                 at,
@@ -108,9 +108,9 @@ impl RecoveryHooks for ClusterRecoveryHooks {
 
     fn receive(
         &self,
-        backups: &CatalogWorkingCopy,
+        backups: &CatalogRewriteDraft,
         id: &str,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
     ) -> Result<Option<String>, CatalogError> {
         let manual = |snapshot| ClusterSnapshot {
             automated: false,
@@ -120,7 +120,7 @@ impl RecoveryHooks for ClusterRecoveryHooks {
         Ok(snapshot.and_then(|snapshot| catalog.add(&id.replace("rds:", ""), &snapshot)))
     }
 
-    fn fork(&self, catalog: &mut CatalogWorkingCopy, now: UnixMillis) -> Result<(), CatalogError> {
+    fn fork(&self, catalog: &mut CatalogRewriteDraft, now: UnixMillis) -> Result<(), CatalogError> {
         catalog.change_all(|log: &mut ClusterContinuousBackup| {
             let _was_open = end_chain(&mut log.chains, FORKED);
             log.archiver = log
@@ -133,8 +133,8 @@ impl RecoveryHooks for ClusterRecoveryHooks {
 
     fn lose(
         &self,
-        catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedResourceBackup,
+        catalog: &mut CatalogRewriteDraft,
+        backup: &RestorableBackupSummary,
         missing: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -153,10 +153,10 @@ impl RecoveryHooks for ClusterRecoveryHooks {
 
     fn mend(
         &self,
-        catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedResourceBackup,
+        catalog: &mut CatalogRewriteDraft,
+        backup: &RestorableBackupSummary,
         damage: &BackupDamage,
-    ) -> Result<DamageRemedy, CatalogError> {
+    ) -> Result<DamagedBackupRemedy, CatalogError> {
         let owner = RegionAccount {
             region: damage.region.clone(),
             account: damage.account.clone(),
@@ -183,7 +183,7 @@ impl RecoveryHooks for ClusterRecoveryHooks {
             .read::<ClusterContinuousBackup>(id)?
             .filter(|_| !is_manual)
         else {
-            return Ok(DamageRemedy::None);
+            return Ok(DamagedBackupRemedy::None);
         };
         // A new chain gets a base of its own.
         let why = "its backup was damaged";
@@ -193,12 +193,14 @@ impl RecoveryHooks for ClusterRecoveryHooks {
                 .map(|last| last.failed(why.to_owned(), damage.at));
         }
         catalog.put(id, &log);
-        Ok(snapshot.map_or(DamageRemedy::NewBase, |_| DamageRemedy::Replacement))
+        Ok(snapshot.map_or(DamagedBackupRemedy::NewBase, |_| {
+            DamagedBackupRemedy::Replacement
+        }))
     }
 
     fn restore(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         now: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         catalog.discard_if(|snapshot: &ClusterSnapshot| snapshot.image.is_none())?;
@@ -215,7 +217,7 @@ impl RecoveryHooks for ClusterRecoveryHooks {
 
     fn survive(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         zone: &ZoneName,
         _: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
@@ -241,7 +243,7 @@ impl RecoveryHooks for ClusterRecoveryHooks {
 
     fn progress(
         &self,
-        catalog: &CatalogWorkingCopy,
+        catalog: &CatalogRewriteDraft,
         id: &str,
     ) -> Result<ResourceRestoreStage, CatalogError> {
         let Some(cluster) = catalog.read::<Cluster>(id)? else {
@@ -305,8 +307,8 @@ fn usable(snapshot: &ClusterSnapshot) -> Option<(&SnapshotArchiveLayout, UnixMil
     Some((image, image.complete_at.unwrap_or(snapshot.created_at)))
 }
 
-fn objects_of(image: &SnapshotArchiveLayout) -> BackupObjects {
-    BackupObjects {
+fn objects_of(image: &SnapshotArchiveLayout) -> ObjectsNeededForRestore {
+    ObjectsNeededForRestore {
         names: Vec::new(),
         manifest: Some(image.manifest.clone()),
     }
@@ -340,9 +342,9 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
     for member in cluster.members.values_mut() {
         member.pause = None;
         (member.node, member.address, member.following, member.order) = (None, None, None, None);
-        (member.state, member.since) = (CopyLifecycleState::Placed, now);
+        (member.state, member.since) = (InstanceMemberLifecycle::Placed, now);
         member.parameters_applied = EngineParameterStatus::default();
-        if member.desired == ClusterMemberRunIntent::Running {
+        if member.desired == MemberDeletionIntent::Running {
             member.status = InstanceStatus::Creating;
         }
     }
@@ -410,7 +412,7 @@ fn latest(
 
 /// Sets `record` up to be restored from its latest backup, and separates the lost volume's backups from future ones.
 fn begin_from_backup(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     old: &StoredRecord<Cluster>,
     record: &mut Cluster,
     now: UnixMillis,
@@ -423,7 +425,7 @@ fn begin_from_backup(
     let runs = log.chains.into_iter().flat_map(|chain| chain.runs);
     let earlier = log.former.into_iter().flat_map(|former| former.folders);
     let folders = runs.map(|run| run.folder).chain(earlier).collect();
-    let former = latest.clone().map(|(at, restore)| LostVolumeBackup {
+    let former = latest.clone().map(|(at, restore)| RetainedPreLossBackup {
         at,
         restore,
         folders,

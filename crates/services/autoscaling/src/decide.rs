@@ -1,7 +1,7 @@
 //! Decides the capacity that a scalable target should have. Pure.
 
 use quorate_base::UnixMillis;
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 
 use crate::dimension::DimensionKind;
 use crate::model::{
@@ -172,7 +172,10 @@ pub(crate) fn decide_status(
 
 /// Applies a scalable target's due scheduled actions to its minimum and maximum, in time order. Missed ones are caught up, a
 /// hundred per call.
-pub(crate) fn apply_schedules(target: &mut ScalableTarget, now_s: u64) -> Result<(), ApiCallError> {
+pub(crate) fn apply_schedules(
+    target: &mut ScalableTarget,
+    now_s: u64,
+) -> Result<(), ApiHandlerError> {
     for _ in 0..100 {
         let planned = target
             .schedules

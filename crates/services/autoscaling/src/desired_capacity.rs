@@ -1,12 +1,12 @@
 //! The capacities that a scalable target's policies request, according to CloudWatch's metrics and alarms.
 
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use serde_json::{Value, json};
 
 use quorate_wire::in_process_client::at;
 
 use crate::decide::{LOW_MINUTES, step, track};
-use crate::dimension::{DimensionKind, ScalableResourceCapacity};
+use crate::dimension::{DimensionKind, ScalableResourceDimension};
 use crate::model::{
     MetricAggregation, PolicyConfiguration, ScalableTarget, StepScalingConfig, TargetTrackingConfig,
 };
@@ -16,7 +16,7 @@ pub(crate) async fn wishes<'t>(
     region: &AutoScalingRegionContext,
     target: &'t ScalableTarget,
     present: u32,
-) -> Result<Vec<(&'t str, u32)>, ApiCallError> {
+) -> Result<Vec<(&'t str, u32)>, ApiHandlerError> {
     let mut wishes = Vec::new();
     for (name, policy) in &target.policies {
         let wanted = match &policy.rule {
@@ -41,11 +41,11 @@ pub(crate) async fn minutes(
     target: &ScalableTarget,
     policy: &TargetTrackingConfig,
     present: u32,
-) -> Result<Vec<Option<f64>>, ApiCallError> {
+) -> Result<Vec<Option<f64>>, ApiHandlerError> {
     let metric = match (&policy.predefined_metric_specification, &policy.customized_metric_specification) {
         (Some(named), None) => predefined(&target.of, &named["PredefinedMetricType"])?,
         (None, Some(own)) if !target.of.kind.is_throughput() => own.clone(),
-        _ => return Err(ApiCallError::Invalid("Specify either a predefined or a customized metric. DynamoDB takes only a predefined one.".into())),
+        _ => return Err(ApiHandlerError::Invalid("Specify either a predefined or a customized metric. DynamoDB takes only a predefined one.".into())),
     };
     let mut values = last_values(region, &metric, region.minute_s, LOW_MINUTES).await?;
     if target.of.kind.is_throughput() {
@@ -65,11 +65,11 @@ pub(crate) async fn minutes(
     Ok(values)
 }
 
-fn predefined(of: &ScalableResourceCapacity, kind: &Value) -> Result<Value, ApiCallError> {
+fn predefined(of: &ScalableResourceDimension, kind: &Value) -> Result<Value, ApiHandlerError> {
     let offered = of.kind.predefined();
     let (_, name, role) = offered.iter().find(|metric| *kind == metric.0).ok_or_else(|| {
         let names = Vec::from_iter(offered.iter().map(|metric| metric.0)).join(", ");
-        ApiCallError::Invalid(format!("Scalable dimension {} only supports the following predefined metric types: {names}", of.dimension))
+        ApiHandlerError::Invalid(format!("Scalable dimension {} only supports the following predefined metric types: {names}", of.dimension))
     })?;
     let (namespace, key, id, statistic) = match of.kind {
         DimensionKind::Reads | DimensionKind::Writes => {
@@ -108,7 +108,7 @@ async fn by_alarms(
     arn: &str,
     policy: &StepScalingConfig,
     present: u32,
-) -> Result<Option<u32>, ApiCallError> {
+) -> Result<Option<u32>, ApiHandlerError> {
     let alarms = region
         .client()
         .cloudwatch("DescribeAlarms", json!({ "ActionPrefix": arn }))
@@ -158,7 +158,7 @@ async fn last_values(
     metric: &Value,
     period_s: u64,
     count: u64,
-) -> Result<Vec<Option<f64>>, ApiCallError> {
+) -> Result<Vec<Option<f64>>, ApiHandlerError> {
     let statistic = metric
         .get("Statistic")
         .unwrap_or(&metric["ExtendedStatistic"]);

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use serde::{Deserialize, Serialize};
 
 /// The service namespaces that Quorate scales itself.
@@ -10,7 +10,7 @@ pub(crate) const NAMESPACES: [&str; 3] = ["dynamodb", "elasticache", "rds"];
 
 /// A capacity that Application Auto Scaling can change: one scalable dimension of one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ScalableResourceCapacity {
+pub(crate) struct ScalableResourceDimension {
     /// `ResourceId`, as in `table/orders/index/by-date`.
     pub(crate) resource: String,
     /// The API's `ScalableDimension`, as in `dynamodb:table:ReadCapacityUnits`.
@@ -30,12 +30,12 @@ pub(crate) enum DimensionKind {
 /// A predefined scaling metric: its type, its name in CloudWatch, and the value of its `Role` dimension.
 type PredefinedMetric = (&'static str, &'static str, Option<&'static str>);
 
-impl ScalableResourceCapacity {
+impl ScalableResourceDimension {
     pub(crate) fn new(
         namespace: &str,
         resource: &str,
         dimension: &str,
-    ) -> Result<ScalableResourceCapacity, ApiCallError> {
+    ) -> Result<ScalableResourceDimension, ApiHandlerError> {
         let parts: Vec<&str> = resource.split(['/', ':']).collect();
         let kind = match (dimension, &parts[..]) {
             ("dynamodb:table:ReadCapacityUnits", ["table", _])
@@ -56,13 +56,13 @@ impl ScalableResourceCapacity {
             _ => None,
         };
         let is_well_formed = !parts.contains(&"") && resource.contains(':') == (namespace == "rds");
-        let scalable = kind.map(|kind| ScalableResourceCapacity {
+        let scalable = kind.map(|kind| ScalableResourceDimension {
             resource: resource.to_owned(),
             dimension: dimension.to_owned(),
             kind,
         });
         scalable.filter(|it| is_well_formed && it.namespace() == namespace).ok_or_else(|| {
-            ApiCallError::Invalid(
+            ApiHandlerError::Invalid(
                 "Unsupported service namespace, resource type or scalable dimension. Quorate scales tables, indexes, DB clusters and \
                  replication groups. The setting `forward` names an endpoint for the rest."
                     .into(),
@@ -75,14 +75,14 @@ impl ScalableResourceCapacity {
         table: &str,
         index: Option<&str>,
         side: &str,
-    ) -> Result<ScalableResourceCapacity, ApiCallError> {
+    ) -> Result<ScalableResourceDimension, ApiHandlerError> {
         match index {
-            None => ScalableResourceCapacity::new(
+            None => ScalableResourceDimension::new(
                 "dynamodb",
                 &format!("table/{table}"),
                 &format!("dynamodb:table:{side}CapacityUnits"),
             ),
-            Some(index) => ScalableResourceCapacity::new(
+            Some(index) => ScalableResourceDimension::new(
                 "dynamodb",
                 &format!("table/{table}/index/{index}"),
                 &format!("dynamodb:index:{side}CapacityUnits"),

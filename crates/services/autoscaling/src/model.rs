@@ -5,24 +5,24 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Record, View, key_of};
 
-use crate::dimension::ScalableResourceCapacity;
+use crate::dimension::ScalableResourceDimension;
 use crate::schedule::next_s;
 
 const ACTIVITIES_MAX: usize = 30;
 /// The id prefix of Quorate's own scalable targets, which tells their ARNs from those of an external auto scaling endpoint.
 pub(crate) const ID_PREFIX: &str = "0d26db";
 
-/// A scalable target. Id in the catalog: [`ScalableResourceCapacity::id`].
+/// A scalable target. Id in the catalog: [`ScalableResourceDimension::id`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ScalableTarget {
-    pub(crate) of: ScalableResourceCapacity,
+    pub(crate) of: ScalableResourceDimension,
     /// The unique part of the scalable target's ARNs.
     pub(crate) id: String,
     pub(crate) created_at: UnixMillis,
@@ -157,7 +157,7 @@ pub(crate) enum ActivityStatus {
 }
 
 impl ScalableTarget {
-    pub(crate) fn new(of: ScalableResourceCapacity, min: u32, max: u32) -> ScalableTarget {
+    pub(crate) fn new(of: ScalableResourceDimension, min: u32, max: u32) -> ScalableTarget {
         ScalableTarget {
             of,
             id: format!("{ID_PREFIX}{:030x}", rand::random::<u128>() >> 8),
@@ -228,7 +228,7 @@ impl StepAdjustment {
 }
 
 impl ScheduledAction {
-    pub(crate) fn plan_after(&mut self, after_s: u64) -> Result<(), ApiCallError> {
+    pub(crate) fn plan_after(&mut self, after_s: u64) -> Result<(), ApiHandlerError> {
         let next = next_s(
             &self.expression,
             self.zone.as_deref(),
@@ -243,7 +243,7 @@ impl ScheduledAction {
 /// Whether the write throughput of a table, or of one of its indexes, is a scalable target.
 #[must_use]
 pub fn scales_writes(view: &View, table: &str, index: Option<&str>) -> bool {
-    ScalableResourceCapacity::of_table(table, index, "Write")
+    ScalableResourceDimension::of_table(table, index, "Write")
         .is_ok_and(|of| view.entry(&key_of::<ScalableTarget>(&of.id())).is_some())
 }
 
@@ -314,7 +314,7 @@ mod tests {
         ];
         for (dimension, resource, id, kind) in cases {
             let (namespace, _) = dimension.split_once(':').unwrap();
-            let of = ScalableResourceCapacity::new(namespace, resource, dimension).unwrap();
+            let of = ScalableResourceDimension::new(namespace, resource, dimension).unwrap();
             assert_eq!(of.id(), format!("{dimension}/{id}"));
             assert_eq!(json!(of.kind), kind);
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_base::{AccountId, RegionName};
 use quorate_control::Catalog;
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use quorate_wire::in_process_client::InProcessClient;
 use quorate_wire::service::AwsService;
 
@@ -30,10 +30,10 @@ impl AutoScalingRegionContext {
     pub(crate) fn among<'a>(
         regions: &'a [AutoScalingRegionContext],
         name: &str,
-    ) -> Result<&'a AutoScalingRegionContext, ApiCallError> {
+    ) -> Result<&'a AutoScalingRegionContext, ApiHandlerError> {
         let found = regions.iter().find(|region| region.name.as_str() == name);
         found.ok_or_else(|| {
-            ApiCallError::Invalid(format!("This gateway does not serve the region {name}."))
+            ApiHandlerError::Invalid(format!("This gateway does not serve the region {name}."))
         })
     }
 

@@ -1,6 +1,6 @@
 //! Reads and sets the capacity of a resource through its service's API.
 
-use quorate_wire::framework::{ApiCallError, require};
+use quorate_wire::framework::{ApiHandlerError, require};
 use serde_json::{Value, json};
 
 use quorate_wire::in_process_client::{
@@ -8,7 +8,7 @@ use quorate_wire::in_process_client::{
 };
 
 use crate::decide::ObservedCapacityState;
-use crate::dimension::{DimensionKind, ScalableResourceCapacity};
+use crate::dimension::{DimensionKind, ScalableResourceDimension};
 use crate::model::ScalingActivity;
 
 /// The name prefix of readers that auto scaling adds. As at AWS, only readers with such names are ever removed.
@@ -35,19 +35,19 @@ enum ServiceSpecificScalingData {
     },
 }
 
-/// Describes a scalable resource. `ApiCallError::Invalid` means that the resource does not exist, or cannot scale as it is.
+/// Describes a scalable resource. `ApiHandlerError::Invalid` means that the resource does not exist, or cannot scale as it is.
 pub(crate) async fn describe(
     client: &InProcessClient<'_>,
-    of: &ScalableResourceCapacity,
-) -> Result<ScaledResource, ApiCallError> {
+    of: &ScalableResourceDimension,
+) -> Result<ScaledResource, ApiHandlerError> {
     let described = match of.kind {
         DimensionKind::Reads | DimensionKind::Writes => table(client, of).await,
         DimensionKind::Readers => cluster(client, of).await,
         DimensionKind::Replicas | DimensionKind::Shards => group(client, of).await,
     };
     described.map_err(|error| match error {
-        ApiCallError::Service(refused) if refused.status.is_client_error() => {
-            ApiCallError::Invalid(format!(
+        ApiHandlerError::Service(refused) if refused.status.is_client_error() => {
+            ApiHandlerError::Invalid(format!(
                 "The scalable resource {} does not exist. {refused}",
                 of.resource
             ))
@@ -66,8 +66,8 @@ fn units_name(kind: DimensionKind) -> &'static str {
 
 async fn table(
     client: &InProcessClient<'_>,
-    of: &ScalableResourceCapacity,
-) -> Result<ScaledResource, ApiCallError> {
+    of: &ScalableResourceDimension,
+) -> Result<ScaledResource, ApiHandlerError> {
     let table = client
         .dynamodb("DescribeTable", json!({ "TableName": of.name() }))
         .await?["Table"]
@@ -82,7 +82,7 @@ async fn table(
         ),
     };
     let owner = owner.ok_or_else(|| {
-        ApiCallError::Invalid(format!("DynamoDB index does not exist: {}", of.resource))
+        ApiHandlerError::Invalid(format!("DynamoDB index does not exist: {}", of.resource))
     })?;
     let units = Value::from_iter(
         [DimensionKind::Reads, DimensionKind::Writes]
@@ -109,8 +109,8 @@ async fn table(
 
 async fn cluster(
     client: &InProcessClient<'_>,
-    of: &ScalableResourceCapacity,
-) -> Result<ScaledResource, ApiCallError> {
+    of: &ScalableResourceDimension,
+) -> Result<ScaledResource, ApiHandlerError> {
     let cluster = client
         .query(
             RDS,
@@ -163,8 +163,8 @@ async fn cluster(
 
 async fn group(
     client: &InProcessClient<'_>,
-    of: &ScalableResourceCapacity,
-) -> Result<ScaledResource, ApiCallError> {
+    of: &ScalableResourceDimension,
+) -> Result<ScaledResource, ApiHandlerError> {
     let group = client
         .query(
             CACHES,
@@ -209,7 +209,7 @@ impl ScaledResource {
     pub(crate) async fn change(
         self,
         client: &InProcessClient<'_>,
-        of: &ScalableResourceCapacity,
+        of: &ScalableResourceDimension,
         activity: &ScalingActivity,
     ) -> Result<(), ServiceErrorResponse> {
         let present = self.capacity.present;
@@ -278,7 +278,7 @@ impl ScaledResource {
 
 async fn add_reader(
     client: &InProcessClient<'_>,
-    of: &ScalableResourceCapacity,
+    of: &ScalableResourceDimension,
     writer: &Value,
     name: &str,
 ) -> Result<Value, ServiceErrorResponse> {

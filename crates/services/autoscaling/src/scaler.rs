@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 
 use quorate_base::UnixMillis;
 use quorate_control::{ConflictAwareError, StoredRecord, Txn};
@@ -77,7 +77,7 @@ async fn poll(
     regions: &[AutoScalingRegionContext],
     region: &AutoScalingRegionContext,
     stored: &StoredRecord<ScalableTarget>,
-) -> Result<(), ApiCallError> {
+) -> Result<(), ApiHandlerError> {
     let mut target = stored.record.clone();
     apply_schedules(&mut target, UnixMillis::now().seconds())?;
     let claimed = match describe(&region.client(), &target.of).await {
@@ -88,7 +88,7 @@ async fn poll(
                 .then_some(resource)
         }
         // As at AWS, a scalable target outlives its resource.
-        Err(ApiCallError::Invalid(why)) => {
+        Err(ApiHandlerError::Invalid(why)) => {
             target.has_new_bounds = false;
             if target.open_activity().is_some() {
                 target.set_status(ActivityStatus::Failed, Some(why), UnixMillis::now());
@@ -114,7 +114,7 @@ async fn advance(
     region: &AutoScalingRegionContext,
     target: &mut ScalableTarget,
     resource: &ScaledResource,
-) -> Result<bool, ApiCallError> {
+) -> Result<bool, ApiHandlerError> {
     let capacity = resource.capacity;
     let now = UnixMillis::now();
     if let Some(activity) = target.open_activity() {
@@ -158,7 +158,7 @@ async fn carry_out(
     region: &AutoScalingRegionContext,
     target: &ScalableTarget,
     resource: ScaledResource,
-) -> Result<(), ApiCallError> {
+) -> Result<(), ApiHandlerError> {
     let activity = &target.activities[0];
     tracing::info!(
         target = target.of.id(),
@@ -202,7 +202,7 @@ async fn copy_to_replicas(
     own: &AutoScalingRegionContext,
     target: &mut ScalableTarget,
     replicas: &[String],
-) -> Result<(), ApiCallError> {
+) -> Result<(), ApiHandlerError> {
     target
         .copied_to
         .retain(|name| replicas.contains(&name.to_string()));

@@ -16,7 +16,7 @@ use crate::dynamic_references::ssm_value;
 use crate::model::{Stack, StackDefinition};
 use crate::region_stacks::CloudFormationRegion;
 use crate::sam_translator_process;
-use crate::stack_error::{Result, StackError, failed};
+use crate::stack_stop_reason::{Result, StackError, failed};
 
 const INCLUDES_MAX: usize = 100;
 

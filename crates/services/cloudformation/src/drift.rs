@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::dynamic_references::has_secret_reference;
 use crate::model::{Stack, StackResource};
 use crate::read_resources::read_live;
-use crate::stack_error::Result;
+use crate::stack_stop_reason::Result;
 
 const READS_AT_ONCE: usize = 8;
 

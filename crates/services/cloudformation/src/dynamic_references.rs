@@ -6,7 +6,7 @@ use quorate_templates::json_values::{children_mut, is_true, text};
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Map, Value, json};
 
-use crate::stack_error::{Result, failed};
+use crate::stack_stop_reason::{Result, failed};
 
 /// The most dynamic references in one resource. AWS has this limit for a whole template.
 const REFERENCES_MAX: usize = 60;

@@ -11,7 +11,7 @@ mod read_resources;
 mod region_stacks;
 mod run;
 mod sam_translator_process;
-mod stack_error;
+mod stack_stop_reason;
 
 pub use api::CloudFormationService;
 pub use region_stacks::CloudFormationRegion;

@@ -6,7 +6,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Record, StoredRecord, Txn, View};
 use quorate_sdk::DelegatedIdentity;
 use quorate_templates::types::{
-    ResourceApiCallStep, RollbackSettingValues, StackResourceIdentifiers,
+    ResourceApiCallStep, ResourceApiIdentifiers, RollbackSettingValues,
 };
 use quorate_templates::{
     DeployedResource, REF, ResourceAttributeValues, ResourceChange, StackOutput,
@@ -261,7 +261,7 @@ pub(crate) struct StackResource {
     pub(crate) id: String,
     pub(crate) logical_id: String,
     pub(crate) deployed: DeployedResource,
-    pub(crate) identity: StackResourceIdentifiers,
+    pub(crate) identity: ResourceApiIdentifiers,
     pub(crate) status: StackStatus,
     pub(crate) reason: Option<String>,
     pub(crate) changed_at: UnixMillis,

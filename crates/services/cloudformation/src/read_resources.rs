@@ -3,15 +3,15 @@
 use quorate_sdk::RegionApiClient;
 use quorate_templates::json_values::take;
 use quorate_templates::types::{
-    DescribeResourceResponses, ResourceApiRequest, ResourceLifecycleDefinition,
-    StackResourceIdentifiers, coerce,
+    DriftCheckDescribeResponses, ResourceApiIdentifiers, ResourceApiRequest,
+    ResourceLifecycleDefinition, coerce,
 };
 use quorate_wire::in_process_client::at;
 use serde_json::Value;
 
 use crate::dynamic_references::{generate_secret, resolve};
 use crate::model::StackResource;
-use crate::stack_error::{Result, failed};
+use crate::stack_stop_reason::{Result, failed};
 
 /// The client and the input with which a request is sent.
 pub(crate) async fn prepare_call(
@@ -48,7 +48,7 @@ async fn read(client: &RegionApiClient, request: &ResourceApiRequest) -> Result<
 pub(crate) async fn describe(
     client: &RegionApiClient,
     own: &ResourceLifecycleDefinition,
-    identity: &StackResourceIdentifiers,
+    identity: &ResourceApiIdentifiers,
     settings: &Value,
 ) -> Result<Option<Value>> {
     let Some(request) = own.reading(identity, settings) else {
@@ -86,12 +86,12 @@ pub(crate) async fn read_live(
     client: &RegionApiClient,
     own: &ResourceLifecycleDefinition,
     resource: &StackResource,
-) -> Result<Option<DescribeResourceResponses>> {
+) -> Result<Option<DriftCheckDescribeResponses>> {
     let Some(description) = describe(client, own, &resource.identity, &resource.wanted).await?
     else {
         return Ok(None);
     };
-    let mut live = DescribeResourceResponses::described(description);
+    let mut live = DriftCheckDescribeResponses::described(description);
     for (setting, request) in own.further_readings(&resource.identity, &resource.wanted) {
         live.answers.extend(
             read(client, &request)

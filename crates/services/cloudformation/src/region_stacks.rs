@@ -7,11 +7,11 @@ use std::sync::Arc;
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, StoredRecord, Txn, View};
 use quorate_sdk::{RegionApiClient, new_uuid};
-use quorate_templates::types::{ResourceLifecycleDefinition, StackResourceIdentifiers};
+use quorate_templates::types::{ResourceApiIdentifiers, ResourceLifecycleDefinition};
 use quorate_templates::{ExpressionInputs, StackOutput, ValidatedTemplate};
 
 use crate::model::{Stack, StackDefinition, StackNameClaim, StackResource, StackStatus};
-use crate::stack_error::{Result, failed};
+use crate::stack_stop_reason::{Result, failed};
 
 const STACKS_MAX: usize = 2_000;
 
@@ -132,7 +132,7 @@ impl CloudFormationRegion {
     pub(crate) fn require_unowned(
         &self,
         own: &ResourceLifecycleDefinition,
-        identity: &StackResourceIdentifiers,
+        identity: &ResourceApiIdentifiers,
         own_record: &str,
     ) -> Result<()> {
         let owner = self.view().find(|other: &StackResource| {

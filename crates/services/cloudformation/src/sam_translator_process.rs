@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 
 use crate::model::StackDefinition;
 use crate::region_stacks::CloudFormationRegion;
-use crate::stack_error::{Result, failed};
+use crate::stack_stop_reason::{Result, failed};
 
 const NOT_INSTALLED: i32 = 3;
 /// The SAM translator's timeout, which is shorter than the gateway's request timeout.

@@ -2,13 +2,13 @@
 //!
 //! Must not know how a call is authorized, or what it does.
 
-mod audit_writer;
+mod catalog_event_writer;
 mod event;
 mod lookup;
 mod model;
 mod parameters;
 mod service;
 
-pub use audit_writer::AllRegionsAuditTrail;
+pub use catalog_event_writer::AllRegionsAuditTrail;
 pub use event::{AuditEventBuilder, AuditQuotaClass};
 pub use lookup::{AuditLookupFilter, user_name};

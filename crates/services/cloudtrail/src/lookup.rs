@@ -6,7 +6,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError};
 use quorate_wire::in_process_client::texts;
 
-use crate::audit_writer::{KEPT_MS, StoredAuditEvent};
+use crate::catalog_event_writer::{KEPT_MS, StoredAuditEvent};
 
 /// The filter of a search of audit records.
 #[derive(Debug, Default)]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_wire::error::bad;
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol,
 };
 use quorate_wire::model::OperationEnum;
@@ -16,7 +16,7 @@ use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::in_process_client::{text, texts};
 use quorate_wire::service::AuthenticatedApiCall;
 
-use crate::audit_writer::AllRegionsAuditTrail;
+use crate::catalog_event_writer::AllRegionsAuditTrail;
 use crate::lookup::{AuditLookupFilter, attribute, resource_type, user_name};
 use crate::model::{Input, Op};
 
@@ -30,11 +30,11 @@ struct LookupAttribute {
 }
 
 impl Input {
-    fn lookup(&self) -> Result<AuditLookupFilter, ApiCallError> {
+    fn lookup(&self) -> Result<AuditLookupFilter, ApiHandlerError> {
         let check = |holds: bool, code, why: &str| {
             holds
                 .then_some(())
-                .ok_or_else(|| ApiCallError::coded(code, why))
+                .ok_or_else(|| ApiHandlerError::coded(code, why))
         };
         let limit = self
             .max_results
@@ -100,13 +100,13 @@ impl AllRegionsAuditTrail {
         &self,
         call: &AuthenticatedApiCall,
         input: &Input,
-    ) -> Result<Value, ApiCallError> {
+    ) -> Result<Value, ApiHandlerError> {
         let region = self
             .regions
             .iter()
             .find(|region| region.name == call.region);
         let region = region.ok_or_else(|| {
-            ApiCallError::coded(
+            ApiHandlerError::coded(
                 "UnsupportedOperationException",
                 format!("This gateway does not serve {}.", call.region),
             )
@@ -162,7 +162,7 @@ impl FrameworkServiceSpec for AllRegionsAuditTrail {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         Ok(vec![RequiredPermission::new(
             format!("cloudtrail:{}", parsed.operation.name()),
             "*",
@@ -172,7 +172,7 @@ impl FrameworkServiceSpec for AllRegionsAuditTrail {
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         match parsed.operation {
             Op::LookupEvents => self
                 .look_up(parsed.call, &parsed.input)

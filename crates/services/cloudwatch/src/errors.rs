@@ -1,11 +1,11 @@
 //! The refusals that only CloudWatch has.
 
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 
-pub(crate) fn invalid_value(why: String) -> ApiCallError {
-    ApiCallError::coded("InvalidParameterValue", why)
+pub(crate) fn invalid_value(why: String) -> ApiHandlerError {
+    ApiHandlerError::coded("InvalidParameterValue", why)
 }
 
-pub(crate) fn invalid_combination(why: String) -> ApiCallError {
-    ApiCallError::coded("InvalidParameterCombination", why)
+pub(crate) fn invalid_combination(why: String) -> ApiHandlerError {
+    ApiHandlerError::coded("InvalidParameterCombination", why)
 }

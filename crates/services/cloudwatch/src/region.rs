@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorate_base::{AccountId, BoxedFuture, RegionName};
 use quorate_control::Catalog;
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 
 use crate::history::MetricHistoryClient;
 
@@ -54,7 +54,7 @@ pub trait InsightRuleReader: Send + Sync {
         name: &'a str,
         seconds: Range<u64>,
         period_s: u64,
-    ) -> BoxedFuture<'a, Result<Option<ContributorCounts>, ApiCallError>>;
+    ) -> BoxedFuture<'a, Result<Option<ContributorCounts>, ApiHandlerError>>;
 }
 
 impl CloudWatchRegion {

@@ -7,10 +7,10 @@ use quorate_base::Revision;
 use crate::conflict_retry::retry;
 use crate::error::CatalogError;
 use crate::key_value_map::{CatalogKeyValueMap, TxnOutcome};
+use crate::local_catalog_copy::View;
 use crate::memory_backend::MemoryBackend;
 use crate::record::{Record, StoredRecord, key_of};
 use crate::txn::Txn;
-use crate::watched_view::View;
 
 pub use quorate_base::BoxedFuture;
 

@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::time::Duration;
 
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 
 use crate::error::CatalogError;
 
@@ -24,18 +24,18 @@ impl ConflictAwareError for CatalogError {
     }
 }
 
-impl ConflictAwareError for ApiCallError {
+impl ConflictAwareError for ApiHandlerError {
     fn is_conflict(&self) -> bool {
-        matches!(self, ApiCallError::Contested(_))
+        matches!(self, ApiHandlerError::Contested(_))
     }
 }
 
-impl From<CatalogError> for ApiCallError {
-    fn from(error: CatalogError) -> ApiCallError {
+impl From<CatalogError> for ApiHandlerError {
+    fn from(error: CatalogError) -> ApiHandlerError {
         if error.is_conflict() {
-            ApiCallError::Contested(error.to_string())
+            ApiHandlerError::Contested(error.to_string())
         } else {
-            ApiCallError::Unavailable(error.to_string())
+            ApiHandlerError::Unavailable(error.to_string())
         }
     }
 }

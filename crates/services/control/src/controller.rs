@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use quorate_base::{BoxedFuture, Revision};
 
 use crate::error::CatalogError;
+use crate::local_catalog_copy::View;
 use crate::node_downtime::NodeDownSinceTimes;
 use crate::recently_changed_keys::ChangedKeys;
 use crate::record::key_of;
@@ -19,7 +20,6 @@ use crate::recovery_hooks::NodesAwaitedAfterRestore;
 use crate::replica::CatalogReplica;
 use crate::roster::NodeRoster;
 use crate::txn::Txn;
-use crate::watched_view::View;
 
 /// The most commits in flight: the failovers of a zone do not wait for each other's round trips.
 const COMMITS_AT_ONCE: usize = 16;

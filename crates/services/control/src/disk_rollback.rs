@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::NodeId;
 
 use crate::catalog::Catalog;
-use crate::catalog_draft::CatalogWorkingCopy;
+use crate::catalog_working_copy::CatalogRewriteDraft;
 use crate::engine_polling::next_tick;
 use crate::error::CatalogError;
 use crate::record::Record;
@@ -82,7 +82,7 @@ impl DiskRollbackDetector {
         folder: &Path,
         node: &NodeId,
         catalog: &Catalog,
-        mark: impl Fn(&mut CatalogWorkingCopy, DiskRollback) -> Result<(), CatalogError>,
+        mark: impl Fn(&mut CatalogRewriteDraft, DiskRollback) -> Result<(), CatalogError>,
     ) -> Result<DiskRollbackDetector, RollbackCounterError> {
         let file = folder.join("disk-stamp");
         let found = read(&file)?;
@@ -98,7 +98,7 @@ impl DiskRollbackDetector {
             tracing::warn!(
                 "this node's disk is empty or older than the catalog knows it: its copies count as behind"
             );
-            let before = CatalogWorkingCopy::of(catalog.view());
+            let before = CatalogRewriteDraft::of(catalog.view());
             let mut after = before.clone();
             mark(&mut after, DiskRollback { found, expected })?;
             catalog.commit(after.changes_since(&before)).await?;
@@ -201,7 +201,7 @@ mod tests {
 
     async fn start(folder: &Path, catalog: &Catalog) -> Option<DiskRollback> {
         let seen = Cell::new(None);
-        let mark = |_: &mut CatalogWorkingCopy, rollback| {
+        let mark = |_: &mut CatalogRewriteDraft, rollback| {
             seen.set(Some(rollback));
             Ok(())
         };

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, UnixMillis};
 
 use crate::error::CatalogError;
+use crate::local_catalog_copy::View;
 use crate::record::{Record, StoredRecord};
-use crate::watched_view::View;
 
 /// The catalog record of a node that is being drained, keyed by the node's id. Controllers place nothing new there, and move its
 /// copies to other nodes while it still serves them.

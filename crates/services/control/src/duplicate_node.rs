@@ -112,7 +112,7 @@ mod tests {
                 alive,
                 ended_ms: None,
                 silent_ms,
-                observed: crate::messages::NodeStatusReports::new(),
+                observed: crate::messages::EngineReportsByKey::new(),
             };
             let asked_after = Duration::from_millis(asked_after_ms);
             assert_eq!(decide_duplicate(&session, asked_after, lease), verdict);

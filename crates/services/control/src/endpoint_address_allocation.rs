@@ -11,10 +11,10 @@ use crate::catalog::Catalog;
 use crate::endpoint::Endpoint;
 use crate::endpoint_address::EndpointAddress;
 use crate::error::CatalogError;
+use crate::local_catalog_copy::View;
 use crate::record::Record;
 use crate::table_cache::DecodedTableCache;
 use crate::txn::Txn;
-use crate::watched_view::View;
 
 /// The last endpoint that was given an address. Id in the catalog: the port, or address and port. The claim outlives the
 /// endpoint, whose own record says which address it holds.

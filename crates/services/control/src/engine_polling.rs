@@ -29,7 +29,7 @@ pub async fn keep_recording<
     E: std::fmt::Display,
     F: Future<Output = Result<S, E>>,
 >(
-    polling: &AgentPollingCoordinator,
+    polling: &EnginePollPacer,
     every: Duration,
     record: impl Fn(S) -> F,
 ) {
@@ -50,13 +50,13 @@ pub(crate) fn until_tick(now: UnixMillis, period: Duration) -> Duration {
 
 /// The polling rates and node failure alerts that all agents of a node share. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub struct AgentPollingCoordinator {
+pub struct EnginePollPacer {
     /// Counts the node's database and cache copies: the reconcile loop of each holds one receiver.
     members: watch::Sender<()>,
     alerts: watch::Sender<BTreeMap<NodeId, Instant>>,
 }
 
-impl AgentPollingCoordinator {
+impl EnginePollPacer {
     /// Counts one database or cache copy on this node, until the returned receiver is dropped.
     pub(crate) fn count_member(&self) -> watch::Receiver<()> {
         self.members.subscribe()
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn polls_thin_out_with_the_members_and_share_their_ticks() {
-        let polling = AgentPollingCoordinator::default();
+        let polling = EnginePollPacer::default();
         let members: Vec<_> = (0..30).map(|_| polling.clone().count_member()).collect();
         assert_eq!(
             until_tick(UnixMillis(11_200), polling.idle_period()).as_millis(),
@@ -134,7 +134,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_alert_wakes_and_then_expires() {
-        let polling = AgentPollingCoordinator::default();
+        let polling = EnginePollPacer::default();
         let lost: NodeId = "us-east-1a-1".parse().unwrap();
         tokio::join!(polling.alerted(), async { polling.alert(&lost) });
         assert!(polling.is_alert(|node| *node == lost) && !polling.is_alert(|node| *node != lost));

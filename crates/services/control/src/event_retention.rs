@@ -8,10 +8,10 @@ use rand::RngExt;
 use quorate_base::UnixMillis;
 
 use crate::error::CatalogError;
+use crate::local_catalog_copy::View;
 use crate::record::Record;
 use crate::replica::CatalogReplica;
 use crate::txn::Txn;
-use crate::watched_view::View;
 
 /// AWS keeps events for fourteen days.
 const KEPT_MS: u64 = 14 * 24 * 3_600 * 1_000;
@@ -22,7 +22,7 @@ const TRIM_BATCH_MAX: usize = 200;
 const TRIM_EVERY: Duration = Duration::from_secs(300);
 
 /// A catalog record of an event, with its timestamp.
-pub trait TimestampedEvent: Record {
+pub trait ExpiringEventRecord: Record {
     /// When the event happened.
     fn at(&self) -> UnixMillis;
 }
@@ -34,7 +34,7 @@ pub fn event_id(at: UnixMillis) -> String {
 }
 
 /// Removes a service's events that are too old or too many, whenever this node leads the catalog. Runs until the future is dropped.
-pub async fn forget_old_events<E: TimestampedEvent>(replica: Arc<CatalogReplica>) {
+pub async fn forget_old_events<E: ExpiringEventRecord>(replica: Arc<CatalogReplica>) {
     let view = replica.catalog().view().clone();
     loop {
         tokio::time::sleep(TRIM_EVERY).await;
@@ -53,7 +53,7 @@ pub async fn forget_old_events<E: TimestampedEvent>(replica: Arc<CatalogReplica>
 }
 
 /// Removes a first batch of the events that are too old or too many; none when there are none.
-fn old_events<E: TimestampedEvent>(
+fn old_events<E: ExpiringEventRecord>(
     view: &View,
     now: UnixMillis,
 ) -> Result<Option<Txn>, CatalogError> {
@@ -83,7 +83,7 @@ mod tests {
         const VERSION: u32 = 1;
     }
 
-    impl TimestampedEvent for TestEvent {
+    impl ExpiringEventRecord for TestEvent {
         fn at(&self) -> UnixMillis {
             self.0
         }

@@ -4,7 +4,7 @@
 //! services own their record types and put them here as bytes.
 
 mod catalog;
-mod catalog_draft;
+mod catalog_working_copy;
 mod conflict_retry;
 mod controller;
 mod disk_rollback;
@@ -17,9 +17,11 @@ mod endpoint_name;
 mod engine_polling;
 mod error;
 mod event_retention;
+mod firewall_engine_ports;
 mod key_value_map;
 mod leader_client;
-mod lease;
+mod local_catalog_copy;
+mod majority_clock_sync;
 mod member_reconcile_loop;
 mod memory_backend;
 mod messages;
@@ -27,15 +29,14 @@ mod network_exposure;
 mod node_directory;
 mod node_downtime;
 mod node_exit_detection;
+mod node_lease;
 mod node_record;
 mod node_self_check;
 mod node_sessions;
 mod node_work_queue;
-mod recent_engine_ports;
 mod recently_changed_keys;
 mod record;
 mod recovery_hooks;
-mod region_clock;
 mod region_link_rpc;
 mod region_secret;
 mod remote_catalog;
@@ -46,11 +47,10 @@ mod state_machine;
 mod table_cache;
 mod timing_config;
 mod txn;
-mod watched_view;
 mod watchers;
 
 pub use catalog::{BoxedFuture, Catalog, CatalogBackend};
-pub use catalog_draft::CatalogWorkingCopy;
+pub use catalog_working_copy::CatalogRewriteDraft;
 pub use conflict_retry::{ConflictAwareError, retry};
 pub use controller::{Controller, PlannedCatalogChange, run_controller};
 pub use disk_rollback::{
@@ -64,34 +64,40 @@ pub use endpoint_address_allocation::{EndpointAddressTable, PortClaim};
 pub use endpoint_name::{
     NAME_DOMAINS, api_name, configuration_alias, endpoint_name, name_patterns,
 };
-pub use engine_polling::{AgentPollingCoordinator, keep_recording, next_tick};
+pub use engine_polling::{EnginePollPacer, keep_recording, next_tick};
 pub use error::CatalogError;
-pub use event_retention::{TimestampedEvent, event_id, forget_old_events};
+pub use event_retention::{ExpiringEventRecord, event_id, forget_old_events};
+pub use firewall_engine_ports::EngineAddressesForFirewall;
 pub use key_value_map::{CatalogEntry, CatalogKeyValueMap, KeyChange, TxnOutcome};
-pub use lease::NodeLeaseHandle;
-pub use member_reconcile_loop::{MemberReconcileOutcome, ReconcilableMember, drive_all, register};
-pub use messages::{NodeSessionStatus, NodeSessions, NodeStatusReports};
+pub use local_catalog_copy::View;
+pub use majority_clock_sync::{keep_time, serve_clocks};
+pub use member_reconcile_loop::{
+    DatabaseMemberReconcileOutcome, ReconcilableMember, drive_all, register,
+};
+pub use messages::{EngineReportsByKey, NodeSessionStatus, NodeSessions};
 pub use network_exposure::{
-    EndpointAddressRemapping, EndpointOwningService, EndpointWithServingNodes,
-    ResourceNetworkExposure, readdress_table,
+    EndpointAddressRemapping, EndpointWithServingNodes, ResourceNetworkExposure,
+    ServiceEndpointSource, readdress_table,
 };
 pub use node_directory::{DIRECTORY_ID, certificate_names, follow_directory, gateway_names};
 pub use node_downtime::NodeDownSinceTimes;
-pub use node_exit_detection::{PeerExitObserver, answers, refuses, serve_exit_watch, watch_exits};
+pub use node_exit_detection::{
+    NodeProcessExitCallback, answers, refuses, serve_exit_watch, watch_exits,
+};
+pub use node_lease::NodeLeaseHandle;
 pub use node_record::NodeRecord;
-pub use node_self_check::NodeSelfCheck;
-pub use node_sessions::SessionTable;
+pub use node_self_check::NodeHealthChecker;
+pub use node_sessions::NodeSessionTable;
 pub use node_work_queue::{HeavyWorkKind, HeavyWorkQueue, HeavyWorkTicket, QUEUED};
-pub use recent_engine_ports::RecentEnginePorts;
 pub use recently_changed_keys::ChangedKeys;
 pub use record::{Record, StoredRecord, key_of};
 pub use recovery_hooks::{
-    ArchivedResourceBackup, BackupDamage, BackupObjects, DamageRemedy, NodesAwaitedAfterRestore,
-    RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, is_object_of,
+    BackupDamage, DamagedBackupRemedy, NodesAwaitedAfterRestore, ObjectsNeededForRestore,
+    RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, RestorableBackupSummary,
+    is_object_of,
 };
-pub use region_clock::{keep_time, serve_clocks};
 pub use region_link_rpc::{CrossRegionCaller, RegionLink, RegionLinkError};
-pub use region_secret::RegionSecret;
+pub use region_secret::NamedRegionSecret;
 pub use remote_catalog::RemoteCatalog;
 pub use replica::CatalogReplica;
 pub use reported_hostname::EndpointHostPolicy;
@@ -99,4 +105,3 @@ pub use roster::NodeRoster;
 pub use table_cache::DecodedTableCache;
 pub use timing_config::LeaseConfig;
 pub use txn::Txn;
-pub use watched_view::View;

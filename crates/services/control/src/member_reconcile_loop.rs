@@ -13,9 +13,9 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_base::{Backoff, UnixMillis};
 
-use crate::engine_polling::{AgentPollingCoordinator, until_tick};
+use crate::engine_polling::{EnginePollPacer, until_tick};
 use crate::error::CatalogError;
-use crate::watched_view::View;
+use crate::local_catalog_copy::View;
 
 /// The polling interval for a member in its desired state.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -30,7 +30,7 @@ const REGISTER_AGAIN: Duration = Duration::from_millis(300);
 
 /// The result of one reconcile pass over a node's copy of a database or cache (a member).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MemberReconcileOutcome {
+pub enum DatabaseMemberReconcileOutcome {
     /// A reconcile step was executed, so the member is polled again at once.
     Done,
     /// The database or cache copy is in its desired state.
@@ -51,7 +51,9 @@ pub trait ReconcilableMember: Send + 'static {
     type Error: Display + Send;
 
     /// Polls the member's state, and executes the next step.
-    fn poll(&mut self) -> impl Future<Output = Result<MemberReconcileOutcome, Self::Error>> + Send;
+    fn poll(
+        &mut self,
+    ) -> impl Future<Output = Result<DatabaseMemberReconcileOutcome, Self::Error>> + Send;
 
     /// The catalog keys, as for [`View::watch`], whose changes must wake this member's reconcile loop at once. There is at least
     /// one.
@@ -72,7 +74,7 @@ pub trait ReconcilableMember: Send + 'static {
 async fn drive(
     mut member: impl ReconcilableMember,
     view: View,
-    polling: AgentPollingCoordinator,
+    polling: EnginePollPacer,
     stop: CancellationToken,
 ) {
     let mut counted = None;
@@ -87,28 +89,28 @@ async fn drive(
             step = member.poll() => step,
         };
         let failed = step.is_err();
-        if matches!(step, Ok(MemberReconcileOutcome::Asleep)) {
+        if matches!(step, Ok(DatabaseMemberReconcileOutcome::Asleep)) {
             counted = None;
         } else {
             counted.get_or_insert_with(|| polling.count_member());
         }
         let pause = match step {
-            Ok(MemberReconcileOutcome::Gone) => return,
-            Ok(MemberReconcileOutcome::Done) => {
+            Ok(DatabaseMemberReconcileOutcome::Gone) => return,
+            Ok(DatabaseMemberReconcileOutcome::Done) => {
                 backoff = FAILED_STEP_BACKOFF;
                 continue;
             }
-            Ok(MemberReconcileOutcome::Steady) => {
+            Ok(DatabaseMemberReconcileOutcome::Steady) => {
                 backoff = FAILED_STEP_BACKOFF;
                 POLL_EVERY
             }
-            Ok(MemberReconcileOutcome::Idle) => {
+            Ok(DatabaseMemberReconcileOutcome::Idle) => {
                 backoff = FAILED_STEP_BACKOFF;
                 until_tick(UnixMillis::now(), polling.idle_period())
             }
-            Ok(MemberReconcileOutcome::Asleep) => Duration::MAX,
+            Ok(DatabaseMemberReconcileOutcome::Asleep) => Duration::MAX,
             // Do not reset the retry backoff while waiting: the wait may be a part of retrying a failed step.
-            Ok(MemberReconcileOutcome::Waiting) => WAIT_EVERY,
+            Ok(DatabaseMemberReconcileOutcome::Waiting) => WAIT_EVERY,
             Err(e) => {
                 member.failed(e).await;
                 backoff.next_pause()
@@ -137,7 +139,7 @@ async fn drive(
 /// is the catalog key prefix of the records that place members.
 pub async fn drive_all<K, D>(
     view: &View,
-    polling: &AgentPollingCoordinator,
+    polling: &EnginePollPacer,
     table: String,
     stop: &CancellationToken,
     here: impl Fn() -> BTreeSet<K>,
@@ -208,7 +210,7 @@ mod tests {
     /// The scripted results of a mock member's reconcile steps, and a log of the calls that it received.
     #[derive(Clone, Default)]
     struct MockMemberScript {
-        answers: Arc<Mutex<Vec<Result<MemberReconcileOutcome, String>>>>,
+        answers: Arc<Mutex<Vec<Result<DatabaseMemberReconcileOutcome, String>>>>,
         reports: Arc<Mutex<Vec<(u128, String)>>>,
     }
 
@@ -231,10 +233,12 @@ mod tests {
     impl ReconcilableMember for MockDatabaseMember {
         type Error = String;
 
-        async fn poll(&mut self) -> Result<MemberReconcileOutcome, String> {
+        async fn poll(&mut self) -> Result<DatabaseMemberReconcileOutcome, String> {
             self.note("look");
             let mut answers = self.script.answers.lock().unwrap();
-            answers.pop().unwrap_or(Ok(MemberReconcileOutcome::Steady))
+            answers
+                .pop()
+                .unwrap_or(Ok(DatabaseMemberReconcileOutcome::Steady))
         }
 
         fn inputs(&self) -> Vec<String> {
@@ -255,7 +259,7 @@ mod tests {
     }
 
     fn member(
-        answers: &[Result<MemberReconcileOutcome, String>],
+        answers: &[Result<DatabaseMemberReconcileOutcome, String>],
     ) -> (MockMemberScript, MockDatabaseMember) {
         let script = MockMemberScript::default();
         let reversed = answers.iter().rev().cloned();
@@ -274,16 +278,16 @@ mod tests {
         let answers = [
             refused(),
             refused(),
-            Ok(MemberReconcileOutcome::Done),
+            Ok(DatabaseMemberReconcileOutcome::Done),
             refused(),
-            Ok(MemberReconcileOutcome::Gone),
+            Ok(DatabaseMemberReconcileOutcome::Gone),
         ];
         let (script, member) = member(&answers);
         let view = Catalog::in_memory().view().clone();
         drive(
             member,
             view,
-            AgentPollingCoordinator::default(),
+            EnginePollPacer::default(),
             CancellationToken::new(),
         )
         .await;
@@ -304,7 +308,7 @@ mod tests {
         let member = Mutex::new(Some(first));
         let stop = CancellationToken::new();
         let view = Catalog::in_memory().view().clone();
-        let polling = AgentPollingCoordinator::default();
+        let polling = EnginePollPacer::default();
         let ending = stop.clone();
         tokio::join!(
             drive_all(

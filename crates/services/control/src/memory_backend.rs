@@ -7,8 +7,8 @@ use quorate_base::Revision;
 use crate::catalog::{BoxedFuture, CatalogBackend};
 use crate::error::CatalogError;
 use crate::key_value_map::TxnOutcome;
+use crate::local_catalog_copy::View;
 use crate::txn::Txn;
-use crate::watched_view::View;
 
 /// Keeps the catalog in memory; every commit is applied before it is answered.
 #[derive(Default)]

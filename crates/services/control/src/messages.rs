@@ -51,7 +51,7 @@ pub(crate) enum WatchResponse {
 
 /// A node's status reports on its engines, by a key that the service chose. They are opaque to this crate. `Bytes` serializes like
 /// a `Vec<u8>`, but is read in one piece, not byte by byte.
-pub type NodeStatusReports = BTreeMap<String, Bytes>;
+pub type EngineReportsByKey = BTreeMap<String, Bytes>;
 
 /// Renews a node's session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +59,7 @@ pub(crate) struct LeaseRenewalRequest {
     /// The node that renews: it must be the caller.
     pub(crate) node: NodeId,
     /// All of the node's current status reports.
-    pub(crate) observed: NodeStatusReports,
+    pub(crate) observed: EngineReportsByKey,
 }
 
 /// A session as the leader sees it.
@@ -74,7 +74,7 @@ pub struct NodeSessionStatus {
     /// Milliseconds since the last renewal; none when this leader has not heard of it.
     pub silent_ms: Option<u64>,
     /// The status reports from the node's last session renewal.
-    pub observed: NodeStatusReports,
+    pub observed: EngineReportsByKey,
 }
 
 impl NodeSessionStatus {

@@ -7,9 +7,9 @@ use quorate_base::NodeId;
 
 use crate::endpoint_address::EndpointAddress;
 use crate::error::CatalogError;
+use crate::local_catalog_copy::View;
 use crate::record::Record;
 use crate::txn::Txn;
-use crate::watched_view::View;
 
 /// One resource's endpoints and listening servers, with the security groups that it names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -63,7 +63,7 @@ impl EndpointWithServingNodes {
 pub type EndpointAddressRemapping = BTreeMap<EndpointAddress, EndpointAddress>;
 
 /// A service whose resources have endpoints.
-pub trait EndpointOwningService: Sync {
+pub trait ServiceEndpointSource: Sync {
     /// The catalog keys that the exposures depend on, as for [`View::watch`].
     fn keys(&self) -> Vec<String>;
 

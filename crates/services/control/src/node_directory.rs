@@ -3,26 +3,26 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use quorate_region::{CachedNodeDirectory, NodeDirectoryRecord};
+use quorate_region::{AddressAndRevocationRecord, CachedNodeDirectory};
 
 use crate::endpoint::Endpoint;
 use crate::error::CatalogError;
+use crate::local_catalog_copy::View;
 use crate::record::{Record, key_of};
-use crate::watched_view::View;
 
 /// The catalog id of the one record of node addresses and certificate revocations.
 pub const DIRECTORY_ID: &str = "current";
 
-impl Record for NodeDirectoryRecord {
+impl Record for AddressAndRevocationRecord {
     const TABLE: &'static str = "region/directory";
     const VERSION: u32 = 1;
 }
 
 /// Keeps a process's directory of node addresses and revocations in sync with the catalog, until the future is dropped.
 pub async fn follow_directory(view: View, known: CachedNodeDirectory) {
-    let mut wakeup = view.watch(&[key_of::<NodeDirectoryRecord>(DIRECTORY_ID)]);
+    let mut wakeup = view.watch(&[key_of::<AddressAndRevocationRecord>(DIRECTORY_ID)]);
     loop {
-        match view.read::<NodeDirectoryRecord>(DIRECTORY_ID) {
+        match view.read::<AddressAndRevocationRecord>(DIRECTORY_ID) {
             Ok(Some(stored)) => {
                 if let Err(e) = known.learn(&stored.record) {
                     tracing::error!(error = %e, "the region's directory cannot be saved to disk");
@@ -72,7 +72,7 @@ pub fn gateway_names(
 ) -> Result<Vec<String>, CatalogError> {
     let mut names = configured.to_vec();
     if names.contains(&own.to_string())
-        && let Some(directory) = view.read::<NodeDirectoryRecord>(DIRECTORY_ID)?
+        && let Some(directory) = view.read::<AddressAndRevocationRecord>(DIRECTORY_ID)?
     {
         let addresses = directory
             .record

@@ -75,13 +75,13 @@ pub fn serve_exit_watch(router: &mut RpcRouter) {
 }
 
 /// A callback for the exit of a node's process.
-pub type PeerExitObserver = Arc<dyn Fn(&NodeId) + Send + Sync>;
+pub type NodeProcessExitCallback = Arc<dyn Fn(&NodeId) + Send + Sync>;
 
 /// Watches all other nodes for a voter, until the future is dropped.
 pub async fn watch_exits(
     replica: Arc<CatalogReplica>,
     caller: Arc<RpcClient>,
-    on_end: PeerExitObserver,
+    on_end: NodeProcessExitCallback,
 ) {
     let mut wakeup = replica.view().watch(&[key_of::<NodeRecord>("")]);
     let mut watched: BTreeMap<(NodeId, SocketAddr), ExitWatchTask> = BTreeMap::new();
@@ -126,7 +126,7 @@ impl Drop for ExitWatchTask {
 async fn watch(
     replica: Arc<CatalogReplica>,
     caller: Arc<RpcClient>,
-    on_end: PeerExitObserver,
+    on_end: NodeProcessExitCallback,
     node: NodeId,
     address: SocketAddr,
 ) {

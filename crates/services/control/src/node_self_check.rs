@@ -28,13 +28,13 @@ use quorate_consensus::VoterNodeAddress;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcError, RpcRouter};
 
 use self::fault_diagnosis::{
-    DetectedHostFault, FaultDebouncer, OwnLeaseHealth, PeerHealthProbeResult, decide_fault,
+    DetectedHostFault, FaultDebouncer, LeaseStateAtHealthCheck, SelfCheckPeerReplies, decide_fault,
     is_cut_off, link_fault, standing_of,
 };
 use self::flapping::FlapDamper;
 use self::packet_loss::{RETRANSMITTED_AFTER, loses_packets};
 use crate::engine_polling::{next_tick, until_tick};
-use crate::lease::NodeLeaseHandle;
+use crate::node_lease::NodeLeaseHandle;
 use crate::replica::CatalogReplica;
 use crate::timing_config::LeaseConfig;
 
@@ -44,26 +44,26 @@ const DIAL_BACK: &str = "node.dial-back";
 static LARGE: [u8; 9_216] = [0; 9_216];
 
 /// The health check of one node.
-pub struct NodeSelfCheck {
+pub struct NodeHealthChecker {
     file: PathBuf,
     address: SocketAddr,
     is_exhausted: AtomicBool,
     loses_packets: AtomicBool,
-    standing: Mutex<OwnLeaseHealth>,
+    standing: Mutex<LeaseStateAtHealthCheck>,
     round: Duration,
     /// When the health check's test write to `file` began, while it has not completed.
     writing_since: Mutex<Option<Instant>>,
 }
 
-impl NodeSelfCheck {
+impl NodeHealthChecker {
     /// A check of the node at `address`, and of the disk that holds `folder`. It answers other nodes' checks through `router`.
     pub fn new(
         folder: &Path,
         address: SocketAddr,
         config: LeaseConfig,
         router: &mut RpcRouter,
-    ) -> Arc<NodeSelfCheck> {
-        let check = Arc::new(NodeSelfCheck {
+    ) -> Arc<NodeHealthChecker> {
+        let check = Arc::new(NodeHealthChecker {
             file: folder.join("health-check"),
             round: config.lease() / 2,
             address,
@@ -140,7 +140,7 @@ impl NodeSelfCheck {
         let mut flaps = FlapDamper::default();
         let mut lasting = None;
         let mut reported = None;
-        let mut last = vec![PeerHealthProbeResult::default(); peers.len()];
+        let mut last = vec![SelfCheckPeerReplies::default(); peers.len()];
         let first = tokio::time::Instant::now() + until_tick(UnixMillis::now(), self.round);
         let mut rounds = tokio::time::interval_at(first, self.round);
         rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -178,10 +178,10 @@ impl NodeSelfCheck {
     async fn probe(
         &self,
         peer: &VoterNodeAddress,
-        last: &PeerHealthProbeResult,
+        last: &SelfCheckPeerReplies,
         small: &RpcClient,
         large: &RpcClient,
-    ) -> PeerHealthProbeResult {
+    ) -> SelfCheckPeerReplies {
         let began = Instant::now();
         let dial_back = small.call(
             &peer.node,
@@ -197,10 +197,10 @@ impl NodeSelfCheck {
         );
         let (has_connected, standing) = match dialed {
             // A refused RPC comes from a live node of an earlier release, which may need this node for its quorum.
-            Err(RpcError::Refused { .. }) => (None, Some(OwnLeaseHealth::Lapsed)),
+            Err(RpcError::Refused { .. }) => (None, Some(LeaseStateAtHealthCheck::Lapsed)),
             dialed => dialed.ok().unzip(),
         };
-        PeerHealthProbeResult {
+        SelfCheckPeerReplies {
             has_local_fault,
             was_healthy: has_local_fault.map_or(last.was_healthy, |has_fault| !has_fault),
             is_slow: began.elapsed() >= RETRANSMITTED_AFTER,
@@ -210,7 +210,7 @@ impl NodeSelfCheck {
         }
     }
 
-    async fn probe_loss(&self, peers: &[VoterNodeAddress], last: &[PeerHealthProbeResult]) {
+    async fn probe_loss(&self, peers: &[VoterNodeAddress], last: &[SelfCheckPeerReplies]) {
         if self.loses_packets.load(Ordering::Relaxed) || last.iter().all(|probe| probe.is_slow) {
             let addresses = peers.iter().map(|peer| peer.address).collect();
             self.loses_packets
@@ -253,7 +253,7 @@ impl NodeSelfCheck {
         }
     }
 
-    fn standing(&self) -> MutexGuard<'_, OwnLeaseHealth> {
+    fn standing(&self) -> MutexGuard<'_, LeaseStateAtHealthCheck> {
         self.standing.lock().expect("no holder panics")
     }
 

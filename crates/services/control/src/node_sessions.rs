@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use quorate_base::NodeId;
 use quorate_consensus::ON_ITS_WAY;
 
-use crate::messages::{NodeSessionStatus, NodeStatusReports, URGENT};
+use crate::messages::{EngineReportsByKey, NodeSessionStatus, URGENT};
 use crate::timing_config::LeaseConfig;
 
 /// A longer gap between two iterations of the leader's session loop counts as a pause of the leader's process, not as the nodes'
@@ -23,18 +23,18 @@ const OWN_PAUSE_MAX: Duration = Duration::from_millis(400);
 
 /// The nodes' sessions, as the catalog's leader tracks them during one Raft term.
 #[derive(Debug)]
-pub struct SessionTable {
+pub struct NodeSessionTable {
     lease: LeaseConfig,
     grace_from: Instant,
     last_poll: Instant,
-    renewed: HashMap<NodeId, (Instant, NodeStatusReports)>,
+    renewed: HashMap<NodeId, (Instant, EngineReportsByKey)>,
 }
 
-impl SessionTable {
+impl NodeSessionTable {
     /// A table in which every node counts as renewed at `now`, the start of the term.
     #[must_use]
-    pub fn new(lease: LeaseConfig, now: Instant) -> SessionTable {
-        SessionTable {
+    pub fn new(lease: LeaseConfig, now: Instant) -> NodeSessionTable {
+        NodeSessionTable {
             lease,
             grace_from: now,
             last_poll: now,
@@ -43,7 +43,7 @@ impl SessionTable {
     }
 
     /// Records a session renewal received at `at`. Returns whether it carries new information besides the node's liveness.
-    pub fn renew(&mut self, node: NodeId, at: Instant, observed: NodeStatusReports) -> bool {
+    pub fn renew(&mut self, node: NodeId, at: Instant, observed: EngineReportsByKey) -> bool {
         let known = self.renewed.get(&node);
         if known.is_some_and(|(earlier, _)| *earlier > at) {
             return false;
@@ -122,8 +122,8 @@ mod tests {
         "us-east-1a-1".parse().unwrap()
     }
 
-    fn table(now: Instant) -> SessionTable {
-        SessionTable::new(
+    fn table(now: Instant) -> NodeSessionTable {
+        NodeSessionTable::new(
             LeaseConfig {
                 lease_ms: 1_000,
                 margin_ms: 100,
@@ -139,7 +139,7 @@ mod tests {
         table.renew(
             node(),
             start + Duration::from_millis(500),
-            NodeStatusReports::new(),
+            EngineReportsByKey::new(),
         );
         assert!(
             table
@@ -158,15 +158,15 @@ mod tests {
         let start = Instant::now();
         let mut table = table(start);
         let at = |ms| start + Duration::from_millis(ms);
-        table.renew(node(), at(100), NodeStatusReports::new());
-        let alive = |table: &SessionTable, ended, now| {
+        table.renew(node(), at(100), EngineReportsByKey::new());
+        let alive = |table: &NodeSessionTable, ended, now| {
             let session = table.session(&node(), at(now), Some(at(ended)));
             assert_eq!(session.alive, session.ended_ms.is_none());
             session.alive
         };
         assert!(!alive(&table, 200, 201));
         assert!(!alive(&table, 50, 201), "that was on its way when it ended");
-        table.renew(node(), at(600), NodeStatusReports::new());
+        table.renew(node(), at(600), EngineReportsByKey::new());
         assert!(alive(&table, 50, 601), "it has renewed since");
     }
 
@@ -190,7 +190,7 @@ mod tests {
     fn a_leader_that_was_stopped_starts_all_leases_again() {
         let start = Instant::now();
         let mut table = table(start);
-        table.renew(node(), start, NodeStatusReports::new());
+        table.renew(node(), start, EngineReportsByKey::new());
         let resumed = start + Duration::from_secs(60);
         table.poll(resumed);
         assert!(
@@ -207,12 +207,12 @@ mod tests {
         table.renew(
             node(),
             start + Duration::from_millis(900),
-            NodeStatusReports::new(),
+            EngineReportsByKey::new(),
         );
         table.renew(
             node(),
             start + Duration::from_millis(100),
-            NodeStatusReports::new(),
+            EngineReportsByKey::new(),
         );
         assert!(
             table
@@ -225,7 +225,7 @@ mod tests {
     fn a_renewal_is_news_when_its_report_differs_or_it_was_missed() {
         let start = Instant::now();
         let mut table = table(start);
-        let lag = |ms: u8| NodeStatusReports::from([(String::from("lag"), vec![ms].into())]);
+        let lag = |ms: u8| EngineReportsByKey::from([(String::from("lag"), vec![ms].into())]);
         let mut is_news =
             |at_ms, lag| table.renew(node(), start + Duration::from_millis(at_ms), lag);
         assert!(is_news(0, lag(1)));

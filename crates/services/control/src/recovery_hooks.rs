@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{AccountId, NodeId, RegionName, UnixMillis, ZoneName};
 
-use crate::catalog_draft::CatalogWorkingCopy;
+use crate::catalog_working_copy::CatalogRewriteDraft;
 use crate::error::CatalogError;
+use crate::local_catalog_copy::View;
 use crate::record::Record;
-use crate::watched_view::View;
 
 /// A service's part in a recovery. It only rewrites records: its controller and agents then do their usual work.
 ///
@@ -25,12 +25,12 @@ pub trait RecoveryHooks: Sync {
     fn backup_tables(&self) -> &'static [&'static str];
 
     /// Removes secrets from the catalog tables that are archived unencrypted, unless the backups' own objects contain them anyway.
-    fn redact(&self, _backups: &mut CatalogWorkingCopy) -> Result<(), CatalogError> {
+    fn redact(&self, _backups: &mut CatalogRewriteDraft) -> Result<(), CatalogError> {
         Ok(())
     }
 
     /// Removes from the catalog tables that are archived unencrypted those secrets that otherwise appear only in encrypted objects.
-    fn redact_encrypted(&self, _backups: &mut CatalogWorkingCopy) -> Result<(), CatalogError> {
+    fn redact_encrypted(&self, _backups: &mut CatalogRewriteDraft) -> Result<(), CatalogError> {
         Ok(())
     }
 
@@ -42,8 +42,8 @@ pub trait RecoveryHooks: Sync {
     /// Lists the service's backups that a catalog copy describes.
     fn archived(
         &self,
-        backups: &CatalogWorkingCopy,
-    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError>;
+        backups: &CatalogRewriteDraft,
+    ) -> Result<Vec<RestorableBackupSummary>, CatalogError>;
 
     /// The names of the archive objects that a backup's manifest lists, or why the manifest cannot be read.
     fn parts(&self, _manifest: &[u8]) -> Result<Vec<String>, String> {
@@ -53,14 +53,14 @@ pub trait RecoveryHooks: Sync {
     /// Adds one of another region's `backups` to a catalog, as a manual one. Returns its name there; none if that is taken.
     fn receive(
         &self,
-        backups: &CatalogWorkingCopy,
+        backups: &CatalogRewriteDraft,
         id: &str,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
     ) -> Result<Option<String>, CatalogError>;
 
     /// Ends all backups that are being written, in a catalog that resumes from an earlier state. The original region may still
     /// continue them. New ones begin automatically.
-    fn fork(&self, catalog: &mut CatalogWorkingCopy, now: UnixMillis) -> Result<(), CatalogError>;
+    fn fork(&self, catalog: &mut CatalogRewriteDraft, now: UnixMillis) -> Result<(), CatalogError>;
 
     /// Withdraws the parts of an unfinished backup or archived log that need the `missing` archive objects. New backups begin
     /// automatically.
@@ -68,8 +68,8 @@ pub trait RecoveryHooks: Sync {
     /// Returns the key of the backup's record, if the whole backup is now unusable and must be hidden from users.
     fn lose(
         &self,
-        catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedResourceBackup,
+        catalog: &mut CatalogRewriteDraft,
+        backup: &RestorableBackupSummary,
         missing: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError>;
@@ -78,17 +78,17 @@ pub trait RecoveryHooks: Sync {
     /// time may be all that is left.
     fn mend(
         &self,
-        _catalog: &mut CatalogWorkingCopy,
-        _backup: &ArchivedResourceBackup,
+        _catalog: &mut CatalogRewriteDraft,
+        _backup: &RestorableBackupSummary,
         _damage: &BackupDamage,
-    ) -> Result<DamageRemedy, CatalogError> {
-        Ok(DamageRemedy::None)
+    ) -> Result<DamagedBackupRemedy, CatalogError> {
+        Ok(DamagedBackupRemedy::None)
     }
 
     /// Rewrites the catalog so that each of the service's resources is restored from its latest backup. It is called after `fork`.
     fn restore(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         now: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError>;
 
@@ -96,7 +96,7 @@ pub trait RecoveryHooks: Sync {
     /// nodes come back empty. It is called after `fork`.
     fn survive(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         zone: &ZoneName,
         now: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError>;
@@ -104,7 +104,7 @@ pub trait RecoveryHooks: Sync {
     /// A restored resource's progress.
     fn progress(
         &self,
-        catalog: &CatalogWorkingCopy,
+        catalog: &CatalogRewriteDraft,
         id: &str,
     ) -> Result<ResourceRestoreStage, CatalogError>;
 }
@@ -124,7 +124,7 @@ pub struct BackupDamage {
 
 /// A service's answer to a damaged backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DamageRemedy {
+pub enum DamagedBackupRemedy {
     /// Only its user can replace it.
     None,
     /// A new base backup is taken. The damaged backup still serves the times that do not need that object.
@@ -135,7 +135,7 @@ pub enum DamageRemedy {
 
 /// The archive objects that the restore of one backup reads.
 #[derive(Debug, Clone, Default)]
-pub struct BackupObjects {
+pub struct ObjectsNeededForRestore {
     /// The names of the archive objects.
     pub names: Vec<String>,
     /// A manifest object, which lists further objects.
@@ -144,7 +144,7 @@ pub struct BackupObjects {
 
 /// One resource's backup in an archive: a snapshot, or a gapless stretch of archived log.
 #[derive(Debug, Clone, Serialize)]
-pub struct ArchivedResourceBackup {
+pub struct RestorableBackupSummary {
     /// The backup's name; none for an archived log.
     pub name: Option<String>,
     /// The resource that was backed up.
@@ -159,20 +159,20 @@ pub struct ArchivedResourceBackup {
     pub encrypted: bool,
     /// The archive objects that hold the backup.
     #[serde(skip)]
-    pub objects: BackupObjects,
+    pub objects: ObjectsNeededForRestore,
 }
 
-impl ArchivedResourceBackup {
+impl RestorableBackupSummary {
     /// Describes a snapshot: a backup that can be restored only to the time `at`.
     #[must_use]
     pub fn snapshot(
         id: &str,
         resource: &str,
         at: UnixMillis,
-        objects: BackupObjects,
+        objects: ObjectsNeededForRestore,
         encrypted: bool,
-    ) -> ArchivedResourceBackup {
-        ArchivedResourceBackup {
+    ) -> RestorableBackupSummary {
+        RestorableBackupSummary {
             encrypted,
             name: Some(id.to_owned()),
             resource: resource.to_owned(),
@@ -195,7 +195,7 @@ pub struct ResourceRecoveryPlan {
     pub source: String,
     /// The archive objects that the resource's disaster recovery reads.
     #[serde(skip)]
-    pub objects: BackupObjects,
+    pub objects: ObjectsNeededForRestore,
 }
 
 impl ResourceRecoveryPlan {
@@ -208,7 +208,7 @@ impl ResourceRecoveryPlan {
             id: id.to_owned(),
             as_of: None,
             source: source.into(),
-            objects: BackupObjects::default(),
+            objects: ObjectsNeededForRestore::default(),
         }
     }
 }

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 use quorate_base::{RegionName, Revision};
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcError, RpcRouter};
-use quorate_region::{IdentityError, NodeContactInfo, ProcessIdentity};
+use quorate_region::{IdentityError, NodeContactInfo, ProcessTlsIdentity};
 
 use crate::{CatalogError, DecodedTableCache, NodeRecord, Record, StoredRecord, View};
 
@@ -116,7 +116,7 @@ impl CrossRegionCaller {
         if let Some(known) = neighbours.get(region).filter(|known| known.token == token) {
             return Ok(known.clone());
         }
-        let identity = ProcessIdentity::from_token(token)?;
+        let identity = ProcessTlsIdentity::from_token(token)?;
         let neighbour = Arc::new(LinkedRegionClient {
             token: token.to_owned(),
             caller: RpcClient::new(&identity)?,

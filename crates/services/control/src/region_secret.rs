@@ -6,17 +6,17 @@ use crate::{Catalog, CatalogError, Record, Txn, retry};
 
 /// A secret that is made once and never changes. Id in the catalog: its purpose.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct RegionSecret {
+pub struct NamedRegionSecret {
     /// The value of the secret that the region's nodes share.
     pub text: String,
 }
 
-impl Record for RegionSecret {
+impl Record for NamedRegionSecret {
     const TABLE: &'static str = "region/secret";
     const VERSION: u32 = 1;
 }
 
-impl RegionSecret {
+impl NamedRegionSecret {
     /// Returns the region's shared secret for `purpose`. If the region has none yet, stores `fresh` as that secret.
     ///
     /// # Errors
@@ -26,12 +26,12 @@ impl RegionSecret {
         purpose: &str,
         fresh: String,
     ) -> Result<String, CatalogError> {
-        if let Some(known) = catalog.view().read::<RegionSecret>(purpose)? {
+        if let Some(known) = catalog.view().read::<NamedRegionSecret>(purpose)? {
             return Ok(known.record.text);
         }
-        let fresh = RegionSecret { text: fresh };
+        let fresh = NamedRegionSecret { text: fresh };
         retry(|| async {
-            if let Some(known) = catalog.read::<RegionSecret>(purpose).await? {
+            if let Some(known) = catalog.read::<NamedRegionSecret>(purpose).await? {
                 return Ok(known.record.text);
             }
             catalog.commit(Txn::new().insert(purpose, &fresh)).await?;

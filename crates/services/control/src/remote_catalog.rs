@@ -15,13 +15,13 @@ use crate::catalog::{BoxedFuture, Catalog, CatalogBackend};
 use crate::error::CatalogError;
 use crate::key_value_map::TxnOutcome;
 use crate::leader_client::{CatalogLeaderClient, RpcRetrySafety};
+use crate::local_catalog_copy::View;
 use crate::messages::{
     BARRIER, COMMIT, NodeSessions, SESSIONS, WATCH, WatchRequest, WatchResponse,
 };
 use crate::replica::reach;
 use crate::timing_config::{CATALOG_TIMEOUT, WATCH_WAIT};
 use crate::txn::Txn;
-use crate::watched_view::View;
 
 /// Pause after a voter did not answer a watch.
 const WATCH_PAUSE: Duration = Duration::from_millis(200);

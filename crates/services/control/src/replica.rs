@@ -18,27 +18,27 @@ use crate::catalog::{BoxedFuture, Catalog, CatalogBackend};
 use crate::error::CatalogError;
 use crate::key_value_map::TxnOutcome;
 use crate::leader_client::{CatalogLeaderClient, RpcRetrySafety};
+use crate::local_catalog_copy::View;
 use crate::messages::{
     BARRIER, COMMIT, LeaderReply, LeaseRenewalRequest, NodeSessionStatus, NodeSessions, RENEW,
     SESSIONS, WATCH, WatchRequest, WatchResponse,
 };
 use crate::node_exit_detection::NodeExitTimes;
 use crate::node_record::NodeRecord;
-use crate::node_sessions::SessionTable;
+use crate::node_sessions::NodeSessionTable;
 use crate::state_machine::CatalogStateMachine;
 use crate::timing_config::{CATALOG_TIMEOUT, LeaseConfig, VOTER_TIMEOUT, WATCH_WAIT};
 use crate::txn::Txn;
-use crate::watched_view::View;
 
 /// The leader's state that controllers must react to at once: its term, and each node's liveness and a marker that changes with
 /// each of its urgent reports.
 #[derive(Clone, PartialEq)]
-pub(crate) struct ControllerWakeState {
+pub(crate) struct UrgentLeaderState {
     term: u64,
     nodes: Vec<(bool, Option<bytes::Bytes>)>,
 }
 
-impl ControllerWakeState {
+impl UrgentLeaderState {
     pub(crate) fn are_all_alive(&self) -> bool {
         self.nodes.iter().all(|(is_alive, _)| *is_alive)
     }
@@ -51,12 +51,12 @@ pub struct CatalogReplica {
     machine: Arc<CatalogStateMachine>,
     leader: CatalogLeaderClient,
     lease: LeaseConfig,
-    term: Mutex<Option<(u64, SessionTable)>>,
+    term: Mutex<Option<(u64, NodeSessionTable)>>,
     /// The last term in which this voter, as the leader, had applied all earlier commits.
     caught_up_in: AtomicU64,
     renewed: Notify,
     /// The session state whose changes wake the controllers at once. [`CatalogReplica::monitor_sessions`] publishes it.
-    urgent: watch::Sender<Option<ControllerWakeState>>,
+    urgent: watch::Sender<Option<UrgentLeaderState>>,
     deaths: NodeExitTimes,
 }
 
@@ -242,7 +242,7 @@ impl CatalogReplica {
     }
 
     /// The session state whose changes must wake the controllers at once. None unless this voter leads.
-    fn urgent_state(&self) -> Option<ControllerWakeState> {
+    fn urgent_state(&self) -> Option<UrgentLeaderState> {
         let leadership = self.group.leadership();
         let now = Instant::now();
         let nodes = self.view().table::<NodeRecord>().unwrap_or_default();
@@ -255,7 +255,7 @@ impl CatalogReplica {
                     table.urgent_mark(&node),
                 )
             };
-            ControllerWakeState {
+            UrgentLeaderState {
                 term: leadership.term,
                 nodes: nodes.map(state).collect(),
             }
@@ -284,7 +284,7 @@ impl CatalogReplica {
         }
     }
 
-    pub(crate) fn watch_urgent(&self) -> watch::Receiver<Option<ControllerWakeState>> {
+    pub(crate) fn watch_urgent(&self) -> watch::Receiver<Option<UrgentLeaderState>> {
         self.urgent.subscribe()
     }
 
@@ -412,7 +412,7 @@ impl CatalogReplica {
     fn with_table<T>(
         &self,
         leadership: &LeadershipStatus,
-        work: impl FnOnce(&mut SessionTable) -> T,
+        work: impl FnOnce(&mut NodeSessionTable) -> T,
     ) -> Option<T> {
         if !leadership.own {
             return None;
@@ -424,7 +424,7 @@ impl CatalogReplica {
         if !started {
             *slot = Some((
                 leadership.term,
-                SessionTable::new(self.lease, Instant::now()),
+                NodeSessionTable::new(self.lease, Instant::now()),
             ));
         }
         slot.as_mut().map(|(_, table)| work(table))

@@ -10,8 +10,8 @@ use quorate_consensus::ON_ITS_WAY;
 
 use crate::draining_nodes::DrainingNode;
 use crate::error::CatalogError;
+use crate::local_catalog_copy::View;
 use crate::messages::{NodeSessionStatus, NodeSessions};
-use crate::watched_view::View;
 
 /// A snapshot of the region's nodes.
 #[derive(Debug, Clone)]

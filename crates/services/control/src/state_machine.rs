@@ -7,9 +7,9 @@ use quorate_base::Revision;
 use quorate_consensus::InMemoryStateMachine;
 
 use crate::key_value_map::{CatalogKeyValueMap, KeyChange, TxnOutcome};
+use crate::local_catalog_copy::View;
 use crate::messages::WatchResponse;
 use crate::txn::Txn;
-use crate::watched_view::View;
 
 /// The number of changes kept for watches. A watcher that lags further gets the whole catalog.
 const CHANGES_KEPT_MAX: usize = 4_096;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use quorate_base::Revision;
 
 use crate::error::CatalogError;
+use crate::local_catalog_copy::View;
 use crate::recently_changed_keys::{ChangedKeys, id_in};
 use crate::record::{Record, StoredRecord, key_of};
-use crate::watched_view::View;
 
 /// All records of a table as a catalog view held them at the last refresh. A refresh decodes only what has changed.
 #[derive(Debug, Clone)]

@@ -13,7 +13,9 @@ use quorate_control::{
     RemoteCatalog, Txn,
 };
 use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
-use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
+use quorate_region::{
+    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessTlsIdentity,
+};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
 
@@ -97,7 +99,7 @@ impl CatalogTestCluster {
 
     async fn start_voter(&mut self, at: usize) {
         let own = self.voters().swap_remove(at);
-        let identity = ProcessIdentity::for_node(&self.ca, &self.map, &own.node).unwrap();
+        let identity = ProcessTlsIdentity::for_node(&self.ca, &self.map, &own.node).unwrap();
         let caller = Arc::new(RpcClient::new(&identity).unwrap());
         let folder = self.folder.path().join(own.node.as_str());
         let lease = LeaseConfig {
@@ -165,7 +167,7 @@ impl CatalogTestCluster {
     }
 
     fn gateway(&self) -> Arc<RpcClient> {
-        let identity = ProcessIdentity::for_gateway(&self.ca, &self.map, "g").unwrap();
+        let identity = ProcessTlsIdentity::for_gateway(&self.ca, &self.map, "g").unwrap();
         Arc::new(RpcClient::new(&identity).unwrap())
     }
 
@@ -416,7 +418,7 @@ async fn a_node_that_falls_silent_loses_its_session() {
     )
     .await
     .unwrap();
-    let identity = ProcessIdentity::for_node(&world.ca, &world.map, &node).unwrap();
+    let identity = ProcessTlsIdentity::for_node(&world.ca, &world.map, &node).unwrap();
     let caller = Arc::new(RpcClient::new(&identity).unwrap());
     let remote = RemoteCatalog::follow(world.voters(), caller.clone());
     let lease = NodeLeaseHandle::new(LeaseConfig {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use quorate_wire::call_permissions::{
-    self, AuditCategory, PermissionsFuture, RequiredContextLevel,
+    self, AuditCategory, RequiredContextLevel, RequiredPermissionsFuture,
 };
 use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::protocol::AwsWireProtocol;
@@ -242,7 +242,7 @@ impl AwsService for DataApiService {
         &'a self,
         call: &'a AuthenticatedApiCall,
         _: RequiredContextLevel,
-    ) -> PermissionsFuture<'a> {
+    ) -> RequiredPermissionsFuture<'a> {
         Box::pin(async {
             let Some(operation) = self.operation(call) else {
                 return Ok(Vec::new());

@@ -7,9 +7,9 @@ use quorate_base::UnixMillis;
 use quorate_metrics::{MetricRecorder, MetricSubject};
 use serde_json::{Value, json};
 
+use crate::record_backlog::BatchLimits;
 use crate::stream_feed::lane::ShardLaneWorker;
 use crate::stream_feed::{RecordSink, backoff, key_hash};
-use crate::undelivered_records::BatchLimits;
 
 /// A table's enabled Kinesis streaming destination.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

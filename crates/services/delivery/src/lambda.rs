@@ -10,16 +10,16 @@ use serde_json::{Value, json};
 use crate::batch_retry::{DeliveryBatch, created_s};
 use crate::filter::matches;
 use crate::model::{EventSourceMapping, ShardPosition};
+use crate::record_backlog::{BatchLimits, listed_bytes};
 use crate::stream_feed::lane::ShardLaneWorker;
 use crate::stream_feed::pages::number_of;
-use crate::stream_feed::{RecordSink, StreamFeed, backoff};
-use crate::undelivered_records::{BatchLimits, listed_bytes};
+use crate::stream_feed::{RecordSink, StreamConsumerContext, backoff};
 
 /// Lambda's limit on the payload of a synchronous invocation, less what surrounds the records.
 const RECORDS_BYTES_MAX: usize = (6 << 20) - r#"{"Records":[]}"#.len();
 
 pub(crate) struct LambdaSink<'a> {
-    feed: &'a StreamFeed<'a>,
+    feed: &'a StreamConsumerContext<'a>,
     uuid: &'a str,
     mapping: &'a EventSourceMapping,
     filters: Vec<Value>,
@@ -75,7 +75,7 @@ fn pass(lane: ShardLaneWorker<'_>, records: &[Value]) {
 
 impl<'a> LambdaSink<'a> {
     pub(crate) fn new(
-        feed: &'a StreamFeed<'a>,
+        feed: &'a StreamConsumerContext<'a>,
         uuid: &'a str,
         mapping: &'a EventSourceMapping,
     ) -> Self {

@@ -11,9 +11,9 @@ mod lambda;
 mod log_export;
 mod model;
 mod notifications;
+mod record_backlog;
 mod stream_delivery_jobs;
 mod stream_feed;
-mod undelivered_records;
 
 pub use api::EventSourceMappingService;
 pub use kinesis::KinesisDestination;
@@ -22,6 +22,6 @@ pub use log_export::{
 };
 pub use model::last_failure;
 pub use notifications::{
-    EventNotificationBackend, RevisionSnsMessages, SnsEventSubscription, SnsMessage, publish_events,
+    EventSourceAndPublisher, RevisionSnsMessages, SnsEventSubscription, SnsMessage, publish_events,
 };
 pub use stream_delivery_jobs::DeliveryRegionContext;

@@ -46,7 +46,7 @@ pub struct SnsMessage {
 pub type RevisionSnsMessages = (Revision, Vec<SnsMessage>);
 
 /// The source of the services' events, and the client that publishes them to topics.
-pub trait EventNotificationBackend: Send + Sync + 'static {
+pub trait EventSourceAndPublisher: Send + Sync + 'static {
     /// The catalog keys whose changes wake the event publisher.
     fn inputs(&self) -> Vec<String>;
 
@@ -99,7 +99,7 @@ struct NotificationSender<P> {
 /// Publishes until the future is dropped. Each subscription has a task, so that a slow receiver delays no other.
 pub async fn publish_events(
     catalog: Catalog,
-    publisher: impl EventNotificationBackend,
+    publisher: impl EventSourceAndPublisher,
     recorder: MetricRecorder,
 ) {
     let sender = Arc::new(NotificationSender {
@@ -126,7 +126,7 @@ pub async fn publish_events(
     }
 }
 
-impl<P: EventNotificationBackend> NotificationSender<P> {
+impl<P: EventSourceAndPublisher> NotificationSender<P> {
     fn inputs(&self) -> Vec<String> {
         [
             self.publisher.inputs(),

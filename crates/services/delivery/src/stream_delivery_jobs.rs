@@ -9,7 +9,7 @@ use quorate_sdk::{DelegatedIdentity, LeasedJobs, RegionApiClient};
 use crate::kinesis::{KinesisDestination, KinesisSink};
 use crate::lambda::LambdaSink;
 use crate::model::{EventSourceMapping, StreamCheckpoint};
-use crate::stream_feed::StreamFeed;
+use crate::stream_feed::StreamConsumerContext;
 
 /// The service's handle on one region.
 pub struct DeliveryRegionContext {
@@ -60,7 +60,7 @@ impl DeliveryRegionContext {
             return Ok(());
         }
         let actor = DelegatedIdentity::authorized(&mapping.access_key);
-        let feed = StreamFeed::open(
+        let feed = StreamConsumerContext::open(
             &self.catalog,
             self.client.acting_as(actor),
             uuid,
@@ -108,7 +108,7 @@ impl LeasedJobs for DeliveryRegionContext {
             StreamDeliveryJob::Function(uuid) => self.run_mapping(uuid).await?,
             StreamDeliveryJob::Kinesis(destination) => {
                 let source = &destination.source;
-                let feed = StreamFeed::open(
+                let feed = StreamConsumerContext::open(
                     &self.catalog,
                     self.client.clone(),
                     source,

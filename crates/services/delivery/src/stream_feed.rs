@@ -24,7 +24,7 @@ use tokio::time::sleep;
 use self::lane::ShardLaneWorker;
 use self::pages::{ShardPageCache, number_of};
 use crate::model::{ShardPosition, StreamCheckpoint};
-use crate::undelivered_records::{BatchLimits, RecordBacklog};
+use crate::record_backlog::{BatchLimits, RecordBacklog};
 
 pub(crate) const API: &str = "dynamodbstreams";
 pub(crate) const BUSY_POLL: Duration = Duration::from_millis(40);
@@ -63,7 +63,7 @@ pub(crate) struct StreamConsumerProgress {
     pub(crate) failures: BTreeMap<(String, usize), String>,
 }
 
-pub(crate) struct StreamFeed<'a> {
+pub(crate) struct StreamConsumerContext<'a> {
     pub(crate) client: RegionApiClient,
     /// Into how many lanes each shard's records are divided.
     pub(crate) lanes: usize,
@@ -77,7 +77,7 @@ pub(crate) struct StreamFeed<'a> {
     calls: RwLock<()>,
 }
 
-impl<'a> StreamFeed<'a> {
+impl<'a> StreamConsumerContext<'a> {
     pub(crate) async fn open(
         catalog: &'a Catalog,
         client: RegionApiClient,
@@ -91,7 +91,7 @@ impl<'a> StreamFeed<'a> {
             checkpoint: stored.map(|stored| stored.record).unwrap_or_default(),
             failures: BTreeMap::new(),
         });
-        Ok(StreamFeed {
+        Ok(StreamConsumerContext {
             client,
             lanes,
             progress,

@@ -320,7 +320,7 @@ pub(crate) enum ThroughputKind {
 
 /// A throughput limit of a table or a GSI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ThroughputLimit {
+pub(crate) struct ThroughputRateAndBurst {
     /// The limit in capacity units per second.
     pub(crate) rate: u64,
     /// The number of seconds' worth of unused capacity that is kept for bursts.
@@ -331,7 +331,7 @@ pub(crate) struct ThroughputLimit {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TokenBucketRequest {
     /// The throughput limit of the table or GSI, according to the gateway's view of the catalog.
-    pub(crate) limit: ThroughputLimit,
+    pub(crate) limit: ThroughputRateAndBurst,
     /// Thousandths of capacity units that the gateway used beyond its last grant.
     pub(crate) owed: u64,
     /// The requested capacity, in thousandths of a unit.

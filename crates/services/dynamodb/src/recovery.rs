@@ -4,29 +4,29 @@ use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedResourceBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy,
-    DamageRemedy, Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord,
-    key_of,
+    BackupDamage, CatalogError, CatalogRewriteDraft, DamagedBackupRemedy, ObjectsNeededForRestore,
+    Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage, RestorableBackupSummary,
+    StoredRecord, key_of,
 };
 
 use crate::model::{
-    BackupRestorePoint, BackupState, DataFolderId, FailedRestore, IndexStatus, NewTableDataSource,
-    NodeFolderAndFeatures, PartitionRecord, PartitionState, SettingsToReenable, TableBackupKind,
-    TableBackupRecord, TableChangeConsumers, TableRecord, TableStatus,
+    BackupRestorePoint, BackupState, DataFolderId, DynamoDbNodeRecord, FailedRestore, IndexStatus,
+    NewTableDataSource, PartitionRecord, PartitionState, PostDisasterTableSettings,
+    TableBackupKind, TableBackupRecord, TableChangeConsumers, TableRecord, TableStatus,
 };
 use crate::transaction_ledger;
 
 /// The disaster recovery hook of DynamoDB's tables.
-pub struct TableRecoveryHooks;
+pub struct TableDisasterRecovery;
 
-impl RecoveryHooks for TableRecoveryHooks {
+impl RecoveryHooks for TableDisasterRecovery {
     fn kind(&self) -> &'static str {
         "table"
     }
 
     fn local_tables(&self) -> &'static [&'static str] {
         &[
-            NodeFolderAndFeatures::TABLE,
+            DynamoDbNodeRecord::TABLE,
             PartitionRecord::TABLE,
             FailedRestore::TABLE,
         ]
@@ -38,15 +38,15 @@ impl RecoveryHooks for TableRecoveryHooks {
 
     fn archived(
         &self,
-        backups: &CatalogWorkingCopy,
-    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError> {
+        backups: &CatalogRewriteDraft,
+    ) -> Result<Vec<RestorableBackupSummary>, CatalogError> {
         let row = |StoredRecord { id, record, .. }: StoredRecord<TableBackupRecord>| {
             let latest = last_point_in_time(&record)?;
             let (earliest, _) = record.window(latest);
-            Some(ArchivedResourceBackup {
+            Some(RestorableBackupSummary {
                 name: Some(name_of(&record)),
                 earliest,
-                ..ArchivedResourceBackup::snapshot(
+                ..RestorableBackupSummary::snapshot(
                     &id,
                     &record.table_name,
                     latest,
@@ -60,9 +60,9 @@ impl RecoveryHooks for TableRecoveryHooks {
 
     fn receive(
         &self,
-        backups: &CatalogWorkingCopy,
+        backups: &CatalogRewriteDraft,
         id: &str,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
     ) -> Result<Option<String>, CatalogError> {
         let Some(backup) = backups.read::<TableBackupRecord>(id)? else {
             return Ok(None);
@@ -75,7 +75,7 @@ impl RecoveryHooks for TableRecoveryHooks {
         Ok(catalog.add(id, &backup).map(|_| name))
     }
 
-    fn fork(&self, catalog: &mut CatalogWorkingCopy, now: UnixMillis) -> Result<(), CatalogError> {
+    fn fork(&self, catalog: &mut CatalogRewriteDraft, now: UnixMillis) -> Result<(), CatalogError> {
         let backups = catalog.list::<TableBackupRecord>()?.into_iter();
         backups
             .filter(|stored| stored.record.state == BackupState::Open)
@@ -84,8 +84,8 @@ impl RecoveryHooks for TableRecoveryHooks {
 
     fn lose(
         &self,
-        catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedResourceBackup,
+        catalog: &mut CatalogRewriteDraft,
+        backup: &RestorableBackupSummary,
         _: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -98,10 +98,10 @@ impl RecoveryHooks for TableRecoveryHooks {
 
     fn mend(
         &self,
-        catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedResourceBackup,
+        catalog: &mut CatalogRewriteDraft,
+        backup: &RestorableBackupSummary,
         _: &BackupDamage,
-    ) -> Result<DamageRemedy, CatalogError> {
+    ) -> Result<DamagedBackupRemedy, CatalogError> {
         let is_growing = |it: &TableBackupRecord| {
             it.state == BackupState::Open && matches!(it.kind, TableBackupKind::Continuous(_))
         };
@@ -109,16 +109,16 @@ impl RecoveryHooks for TableRecoveryHooks {
             .read::<TableBackupRecord>(&backup.id)?
             .filter(is_growing)
         else {
-            return Ok(DamageRemedy::None);
+            return Ok(DamagedBackupRemedy::None);
         };
         record.damaged_attempt = Some(record.chain.attempts);
         catalog.put(&backup.id, &record);
-        Ok(DamageRemedy::NewBase)
+        Ok(DamagedBackupRemedy::NewBase)
     }
 
     fn restore(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         now: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
@@ -136,15 +136,15 @@ impl RecoveryHooks for TableRecoveryHooks {
 
     fn survive(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         zone: &ZoneName,
         _: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
-        for StoredRecord { id, record, .. } in catalog.list::<NodeFolderAndFeatures>()? {
+        for StoredRecord { id, record, .. } in catalog.list::<DynamoDbNodeRecord>()? {
             if id.parse().is_ok_and(|node: NodeId| node.zone() != *zone) {
                 catalog.put(
                     &id,
-                    &NodeFolderAndFeatures {
+                    &DynamoDbNodeRecord {
                         home: DataFolderId::LOST,
                         ..record
                     },
@@ -177,7 +177,7 @@ impl RecoveryHooks for TableRecoveryHooks {
 
     fn progress(
         &self,
-        catalog: &CatalogWorkingCopy,
+        catalog: &CatalogRewriteDraft,
         id: &str,
     ) -> Result<ResourceRestoreStage, CatalogError> {
         Ok(
@@ -194,7 +194,7 @@ impl RecoveryHooks for TableRecoveryHooks {
 
 /// In disaster recovery, closes a backup that still captures its table's changes. A continuous backup is replaced by a new one.
 fn begin_anew(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     id: &str,
     mut backup: TableBackupRecord,
     now: UnixMillis,
@@ -238,8 +238,8 @@ fn name_of(backup: &TableBackupRecord) -> String {
     }
 }
 
-fn objects_of(backup: &TableBackupRecord, earliest: UnixMillis) -> BackupObjects {
-    BackupObjects {
+fn objects_of(backup: &TableBackupRecord, earliest: UnixMillis) -> ObjectsNeededForRestore {
+    ObjectsNeededForRestore {
         names: backup.objects_since(earliest),
         manifest: None,
     }
@@ -284,7 +284,7 @@ fn keep_zone(partition: &mut PartitionRecord, zone: &ZoneName) {
 
 /// Schedules a table to be recreated from its latest backup.
 fn recreate_from_backup(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     name: &str,
     mut table: TableRecord,
     backups: &[StoredRecord<TableBackupRecord>],
@@ -292,7 +292,7 @@ fn recreate_from_backup(
 ) -> ResourceRecoveryPlan {
     let backups = || backups.iter().map(|stored| &stored.record);
     let own = || backups().filter(|backup| backup.table.table_id == table.table_id);
-    let resumed = SettingsToReenable {
+    let resumed = PostDisasterTableSettings {
         stream: table.taps.open_stream().map(|stream| stream.view),
         recovery: own()
             .find(|backup| Some(backup.tap) == table.taps.recovery())
@@ -327,7 +327,7 @@ fn recreate_from_backup(
             },
             to_point_in_time: false,
             trouble: None,
-            resumes: Some(SettingsToReenable {
+            resumes: Some(PostDisasterTableSettings {
                 since: now,
                 ..earlier.unwrap_or(resumed)
             }),

@@ -4,8 +4,8 @@ use quorate_base::UnixMillis;
 use quorate_control::{Txn, event_id};
 
 use crate::model::{
-    Cache, CacheEventSourceType, CacheKind, CacheRunIntent, CacheSettings, CacheStatus, Event,
-    MemberLifecycleState, MemberNumber, ShardNumber, Snapshot,
+    Cache, CacheApiResourceKind, CacheEventSourceType, CacheRunIntent, CacheSettings, CacheStatus,
+    Event, MemberLifecycleState, MemberNumber, ShardNumber, Snapshot,
 };
 
 /// Adds an event about a cache to a transaction.
@@ -21,12 +21,12 @@ pub(crate) fn member_name(
     member: MemberNumber,
 ) -> String {
     match cache.kind {
-        CacheKind::ReplicationGroup if cache.settings.cluster_mode => {
+        CacheApiResourceKind::ReplicationGroup if cache.settings.cluster_mode => {
             format!("{id}-{:04}-{:03}", shard.0, member.0)
         }
-        CacheKind::ReplicationGroup => format!("{id}-{:03}", member.0),
-        CacheKind::LoneNode => id.to_owned(),
-        CacheKind::Memcached => format!("{id} node {:04}", member.0),
+        CacheApiResourceKind::ReplicationGroup => format!("{id}-{:03}", member.0),
+        CacheApiResourceKind::LoneNode => id.to_owned(),
+        CacheApiResourceKind::Memcached => format!("{id} node {:04}", member.0),
     }
 }
 
@@ -99,13 +99,15 @@ fn add_event_of(
     txn: Txn,
     at: UnixMillis,
     id: &str,
-    (kind, settings): (CacheKind, &CacheSettings),
+    (kind, settings): (CacheApiResourceKind, &CacheSettings),
     message: &str,
 ) -> Txn {
     let source = match kind {
         _ if settings.is_serverless() => CacheEventSourceType::ServerlessCache,
-        CacheKind::ReplicationGroup => CacheEventSourceType::ReplicationGroup,
-        CacheKind::LoneNode | CacheKind::Memcached => CacheEventSourceType::CacheCluster,
+        CacheApiResourceKind::ReplicationGroup => CacheEventSourceType::ReplicationGroup,
+        CacheApiResourceKind::LoneNode | CacheApiResourceKind::Memcached => {
+            CacheEventSourceType::CacheCluster
+        }
     };
     let event = Event {
         at,

@@ -6,9 +6,9 @@ pub mod agent;
 pub mod api;
 pub mod controller;
 pub mod decide;
+pub mod endpoint_source;
 pub mod events;
 pub mod model;
-pub mod network_exposure;
 pub mod offerings;
 pub mod recovery;
 #[cfg(test)]

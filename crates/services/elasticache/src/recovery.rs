@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedResourceBackup, BackupObjects, CatalogError, CatalogWorkingCopy, Record, RecoveryHooks,
-    ResourceRecoveryPlan, ResourceRestoreStage, StoredRecord, View, is_object_of, key_of,
+    CatalogError, CatalogRewriteDraft, ObjectsNeededForRestore, Record, RecoveryHooks,
+    ResourceRecoveryPlan, ResourceRestoreStage, RestorableBackupSummary, StoredRecord, View,
+    is_object_of, key_of,
 };
 
 use crate::model::{
@@ -34,7 +35,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
         &[Snapshot::TABLE]
     }
 
-    fn redact(&self, backups: &mut CatalogWorkingCopy) -> Result<(), CatalogError> {
+    fn redact(&self, backups: &mut CatalogRewriteDraft) -> Result<(), CatalogError> {
         backups.change_all(|snapshot: &mut Snapshot| snapshot.settings.auth = ClientAuth::None)
     }
 
@@ -48,10 +49,10 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn archived(
         &self,
-        backups: &CatalogWorkingCopy,
-    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError> {
+        backups: &CatalogRewriteDraft,
+    ) -> Result<Vec<RestorableBackupSummary>, CatalogError> {
         let row = |StoredRecord { id, record, .. }: StoredRecord<Snapshot>| {
-            ArchivedResourceBackup::snapshot(
+            RestorableBackupSummary::snapshot(
                 &id,
                 &record.cache,
                 record.created_at,
@@ -64,9 +65,9 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn receive(
         &self,
-        backups: &CatalogWorkingCopy,
+        backups: &CatalogRewriteDraft,
         id: &str,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
     ) -> Result<Option<String>, CatalogError> {
         let manual = |snapshot| Snapshot {
             source: SnapshotTrigger::Manual,
@@ -78,7 +79,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     /// When a region is restored as a copy, fails the cache snapshots in progress. Their object names are not random, so the
     /// original and the copy must not both finish one.
-    fn fork(&self, catalog: &mut CatalogWorkingCopy, _: UnixMillis) -> Result<(), CatalogError> {
+    fn fork(&self, catalog: &mut CatalogRewriteDraft, _: UnixMillis) -> Result<(), CatalogError> {
         catalog.change_all(|snapshot: &mut Snapshot| {
             if snapshot.status == SnapshotStatus::Creating {
                 snapshot.status = SnapshotStatus::Failed;
@@ -89,8 +90,8 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn lose(
         &self,
-        _: &mut CatalogWorkingCopy,
-        backup: &ArchivedResourceBackup,
+        _: &mut CatalogRewriteDraft,
+        backup: &RestorableBackupSummary,
         _: &BTreeSet<String>,
         _: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -99,7 +100,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn restore(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         now: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
@@ -111,7 +112,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn survive(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         zone: &ZoneName,
         now: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
@@ -142,7 +143,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
 
     fn progress(
         &self,
-        catalog: &CatalogWorkingCopy,
+        catalog: &CatalogRewriteDraft,
         id: &str,
     ) -> Result<ResourceRestoreStage, CatalogError> {
         let Some(cache) = catalog.read::<Cache>(id)? else {
@@ -168,7 +169,7 @@ impl RecoveryHooks for CacheDisasterRecovery {
 }
 
 fn usable(
-    catalog: &CatalogWorkingCopy,
+    catalog: &CatalogRewriteDraft,
 ) -> Result<impl Iterator<Item = StoredRecord<Snapshot>> + use<>, CatalogError> {
     let snapshots = catalog.list::<Snapshot>()?.into_iter();
     Ok(snapshots.filter(|stored| {
@@ -179,8 +180,8 @@ fn usable(
     }))
 }
 
-fn objects_of(snapshot: &Snapshot) -> BackupObjects {
-    BackupObjects {
+fn objects_of(snapshot: &Snapshot) -> ObjectsNeededForRestore {
+    ObjectsNeededForRestore {
         names: snapshot
             .shards
             .iter()
@@ -246,7 +247,7 @@ fn unplaced(old: &Shard, slots: Vec<SlotRange>, now: UnixMillis) -> Shard {
 
 /// Schedules a cache to be recreated from its latest snapshot. None for one that was being deleted.
 fn recreate_from_snapshot(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     stored: StoredRecord<Cache>,
     now: UnixMillis,
 ) -> Result<Option<ResourceRecoveryPlan>, CatalogError> {

@@ -17,12 +17,14 @@ use quorate_base::{Epoch, NodeId, RegionName, UnixMillis};
 use quorate_control::{Catalog, LeaseConfig, NodeLeaseHandle, Txn};
 use quorate_elasticache::agent::{AgentConfig, InstalledEngines, SharedAgentContext, run_agent};
 use quorate_elasticache::model::{
-    Cache, CacheEngine, CacheKind, CacheRunIntent, CacheSettings, CacheShardLayout, CacheStatus,
-    ClientAuth, Event, HostEngineList, MemberLifecycleState, MemberNumber, NodeSentinelAddresses,
-    PendingChanges, PlannedSwitchover, Shard, ShardMember, ShardNumber,
+    Cache, CacheApiResourceKind, CacheEngine, CacheRunIntent, CacheSettings, CacheShardLayout,
+    CacheStatus, ClientAuth, Event, HostEngineList, MemberLifecycleState, MemberNumber,
+    NodeSentinelAddresses, PendingChanges, PlannedSwitchover, Shard, ShardMember, ShardNumber,
 };
 use quorate_engines::{EngineOsAccount, find_memcached, find_redis};
-use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
+use quorate_region::{
+    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessTlsIdentity,
+};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -82,7 +84,7 @@ impl AgentFixture {
             agents: Vec::new(),
         };
         for node in &map.nodes {
-            let identity = ProcessIdentity::for_node(&ca, &map, &node.id).unwrap();
+            let identity = ProcessTlsIdentity::for_node(&ca, &map, &node.id).unwrap();
             let config = AgentConfig {
                 scrub_every: Duration::ZERO,
                 node: node.id.clone(),
@@ -154,9 +156,9 @@ impl AgentFixture {
     }
 }
 
-fn record(kind: CacheKind, engine: CacheEngine, version: &str) -> Cache {
+fn record(kind: CacheApiResourceKind, engine: CacheEngine, version: &str) -> Cache {
     let mut shard = Shard {
-        primary: (kind != CacheKind::Memcached).then_some(MemberNumber(1)),
+        primary: (kind != CacheApiResourceKind::Memcached).then_some(MemberNumber(1)),
         epoch: Epoch(1),
         last_member: 3,
         ..Shard::default()
@@ -179,7 +181,7 @@ fn record(kind: CacheKind, engine: CacheEngine, version: &str) -> Cache {
             cluster_mode: false,
             shards: 1,
             replicas: 2,
-            automatic_failover: kind == CacheKind::ReplicationGroup,
+            automatic_failover: kind == CacheApiResourceKind::ReplicationGroup,
             multi_az: true,
             zones: Vec::new(),
             port_asked: 6379,
@@ -282,7 +284,7 @@ async fn a_group_fails_over_hands_over_and_goes() {
     let version = find_redis(&[]).unwrap().remove(0).version;
     world
         .put(&record(
-            CacheKind::ReplicationGroup,
+            CacheApiResourceKind::ReplicationGroup,
             CacheEngine::Redis,
             &version,
         ))
@@ -408,7 +410,7 @@ async fn a_memcached_cluster_runs_and_restarts() {
     let version = find_memcached(&[]).unwrap().remove(0).version;
     world
         .put(&record(
-            CacheKind::Memcached,
+            CacheApiResourceKind::Memcached,
             CacheEngine::Memcached,
             &version,
         ))

@@ -34,7 +34,7 @@ fn edges(parameter: &ParameterDefinition) -> Vec<String> {
     }
 }
 
-struct MemcachedInstallation {
+struct MemcachedUnderTest {
     version: InstalledCacheVersion,
     program: std::path::PathBuf,
 }
@@ -48,7 +48,7 @@ impl Drop for MemcachedTestProcess {
     }
 }
 
-impl MemcachedInstallation {
+impl MemcachedUnderTest {
     fn directives(&self, set: &[(&str, &str)]) -> Vec<ConfigDirective> {
         let micro = find_node_type("cache.t3.micro").unwrap();
         let set = set
@@ -96,9 +96,9 @@ impl MemcachedInstallation {
     }
 }
 
-fn memcached() -> MemcachedInstallation {
+fn memcached() -> MemcachedUnderTest {
     let found = find_memcached(&[]).unwrap().remove(0);
-    MemcachedInstallation {
+    MemcachedUnderTest {
         version: InstalledCacheVersion {
             engine: CacheEngine::Memcached,
             version: found.version,

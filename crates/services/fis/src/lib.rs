@@ -20,4 +20,4 @@ pub use api::FisService;
 pub use fault_injector::{
     FaultError, FaultInjector, ResourceObservation, ReversibleFault, SharedFaultClaim, TargetKind,
 };
-pub use region::FisRegion;
+pub use region::FisRegionDependencies;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use quorate_base::{AccountId, RegionName, ZoneName};
 use quorate_control::Catalog;
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use quorate_wire::service::AwsService;
 
 use crate::fault_injector::FaultInjector;
 
 /// The FIS service's dependencies in one region.
-pub struct FisRegion {
+pub struct FisRegionDependencies {
     /// The region's name.
     pub name: RegionName,
     /// The region's zones, in the order of their letters.
@@ -23,16 +23,16 @@ pub struct FisRegion {
     pub world: Arc<dyn FaultInjector>,
 }
 
-impl FisRegion {
+impl FisRegionDependencies {
     /// Finds the region `name`, for which an FIS call was signed. Fails if this gateway does not serve it.
     pub(crate) fn among<'a>(
-        regions: &'a [Arc<FisRegion>],
+        regions: &'a [Arc<FisRegionDependencies>],
         name: &RegionName,
-    ) -> Result<&'a Arc<FisRegion>, ApiCallError> {
+    ) -> Result<&'a Arc<FisRegionDependencies>, ApiHandlerError> {
         let found = regions.iter().find(|region| region.name == *name);
         found.ok_or_else(|| {
             let served: Vec<&str> = regions.iter().map(|r| r.name.as_str()).collect();
-            ApiCallError::Invalid(format!(
+            ApiHandlerError::Invalid(format!(
                 "This gateway does not serve the region {name}. It serves {}.",
                 served.join(", ")
             ))

@@ -10,7 +10,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha512;
 
 use quorate_base::NodeId;
-use quorate_control::{Catalog, CatalogError, NodeLeaseHandle, RegionSecret, Txn};
+use quorate_control::{Catalog, CatalogError, NamedRegionSecret, NodeLeaseHandle, Txn};
 use quorate_engines::fscrypt::{
     FolderEncryptionState, FolderKey, encrypt_folder, encryption_of, forget_key,
 };
@@ -113,7 +113,7 @@ impl EncryptedFolder {
         if self.key.is_none() {
             let fresh = hex::encode(rand::random::<[u8; 32]>());
             self.key = Some(derive(
-                &RegionSecret::agree(&self.catalog, SECRET, fresh).await?,
+                &NamedRegionSecret::agree(&self.catalog, SECRET, fresh).await?,
                 &self.name,
             ));
         }
@@ -233,7 +233,7 @@ mod tests {
     #[test]
     fn a_released_folder_gets_its_key_wherever_the_data_folder_lies() {
         let catalog = Catalog::in_memory();
-        at_once(RegionSecret::agree(
+        at_once(NamedRegionSecret::agree(
             &catalog,
             "folders",
             "fake-secret".into(),

@@ -1,7 +1,7 @@
 //! The errors of IAM and STS.
 
 use http::StatusCode;
-use quorate_wire::framework::{ApiCallError, ErrorCodeTable};
+use quorate_wire::framework::{ApiHandlerError, ErrorCodeTable};
 
 use quorate_control::{CatalogError, ConflictAwareError};
 use quorate_policy::MalformedPolicy;
@@ -53,15 +53,15 @@ impl From<CatalogError> for IamError {
     }
 }
 
-impl From<ApiCallError> for IamError {
-    fn from(error: ApiCallError) -> IamError {
+impl From<ApiHandlerError> for IamError {
+    fn from(error: ApiHandlerError) -> IamError {
         IamError::Frame(CODES.error(&error))
     }
 }
 
-impl From<IamError> for ApiCallError {
-    fn from(error: IamError) -> ApiCallError {
-        ApiCallError::Coded(error.into())
+impl From<IamError> for ApiHandlerError {
+    fn from(error: IamError) -> ApiHandlerError {
+        ApiHandlerError::Coded(error.into())
     }
 }
 

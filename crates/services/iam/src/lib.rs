@@ -7,15 +7,15 @@ mod api;
 mod authorization;
 mod directory;
 mod error;
-mod limited_keys;
 mod managed_policies;
 mod model;
 mod session_token;
+mod user_key_shortcut;
 
 pub use account_snapshot::AccountSnapshot;
 pub use api::{IamService, StsService};
 pub use authorization::{AuthenticatedCaller, Authorizer, PolicyEnforcementMode};
 pub use directory::{IamDirectory, ResolvedAccessKey};
 pub use error::IamError;
-pub use limited_keys::{IamUserAccessKey, LimitedKeyScope};
 pub use model::{AdminAccessKeyRecord, generate_key};
+pub use user_key_shortcut::{IamUserAccessKey, LimitedKeyScope};

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use quorate_control::NodeRecord;
 use quorate_engines::{SessionAdminConnection, SessionWaitEvent, UserSession};
-use quorate_rds::monitored_instances::InstanceMonitoringTarget;
+use quorate_rds::monitored_instances::InsightsOrLogExportInstance;
 use quorate_rds_agent::NodeAgentContext;
 use quorate_region::transport::RpcRouter;
 use quorate_sql_lexer::Dialect;
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::region_history::InsightsRegionDependencies;
+use crate::history_quorum_client::InsightsRegionDependencies;
 use crate::statement_redaction::without_literals;
 
 const LIST: &str = "insights.sessions";
@@ -45,7 +45,10 @@ pub struct RedactedSession {
 }
 
 impl RedactedSession {
-    pub(crate) fn of(session: UserSession, instance: &InstanceMonitoringTarget) -> RedactedSession {
+    pub(crate) fn of(
+        session: UserSession,
+        instance: &InsightsOrLogExportInstance,
+    ) -> RedactedSession {
         let dialect = if instance.program.traits().greets_first {
             Dialect::Mysql
         } else {
@@ -76,7 +79,7 @@ impl RedactedSession {
 
 pub(crate) async fn connect(
     host: &NodeAgentContext,
-    instance: &InstanceMonitoringTarget,
+    instance: &InsightsOrLogExportInstance,
 ) -> Result<Box<dyn SessionAdminConnection>, String> {
     host.server_of(&instance.server)
         .ok_or("its engine is not running")?
@@ -85,9 +88,9 @@ pub(crate) async fn connect(
         .map_err(|error| error.to_string())
 }
 
-fn find(host: &NodeAgentContext, resource: &str) -> Result<InstanceMonitoringTarget, String> {
+fn find(host: &NodeAgentContext, resource: &str) -> Result<InsightsOrLogExportInstance, String> {
     let all =
-        InstanceMonitoringTarget::all(host.catalog.view()).map_err(|error| error.to_string())?;
+        InsightsOrLogExportInstance::all(host.catalog.view()).map_err(|error| error.to_string())?;
     all.into_iter()
         .find(|it| it.resource_id == resource)
         .ok_or_else(|| String::from("it is not on this node"))
@@ -130,12 +133,12 @@ pub fn route_sessions(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
 impl InsightsRegionDependencies {
     async fn ask_node<A: DeserializeOwned>(
         &self,
-        instance: &InstanceMonitoringTarget,
+        instance: &InsightsOrLogExportInstance,
         method: &'static str,
         question: impl Serialize,
-    ) -> Result<A, ApiCallError> {
+    ) -> Result<A, ApiHandlerError> {
         let away = |why: String| {
-            ApiCallError::Unavailable(format!(
+            ApiHandlerError::Unavailable(format!(
                 "The sessions of {} cannot be reached: {why}.",
                 instance.name
             ))
@@ -165,18 +168,18 @@ impl InsightsRegionDependencies {
 
     pub(crate) async fn sessions(
         &self,
-        instance: &InstanceMonitoringTarget,
-    ) -> Result<Vec<RedactedSession>, ApiCallError> {
+        instance: &InsightsOrLogExportInstance,
+    ) -> Result<Vec<RedactedSession>, ApiHandlerError> {
         self.ask_node(instance, LIST, ()).await
     }
 
     /// Ends a user's session. `seen_on` is the node that listed it: after a failover, its id may be another session's.
     pub async fn end_session(
         &self,
-        instance: &InstanceMonitoringTarget,
+        instance: &InsightsOrLogExportInstance,
         id: u64,
         seen_on: Option<&str>,
-    ) -> Result<(), ApiCallError> {
+    ) -> Result<(), ApiHandlerError> {
         let is_same_node = seen_on.is_none_or(|seen| {
             instance
                 .node
@@ -186,7 +189,7 @@ impl InsightsRegionDependencies {
         if is_same_node && self.ask_node(instance, END, id).await? {
             return Ok(());
         }
-        Err(ApiCallError::Invalid(format!(
+        Err(ApiHandlerError::Invalid(format!(
             "{} has no user's session {id}.",
             instance.name
         )))

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_cipher::Cipher;
-use quorate_rds::monitored_instances::InstanceMonitoringTarget;
+use quorate_rds::monitored_instances::InsightsOrLogExportInstance;
 use quorate_region::NodeContactInfo;
 use quorate_region::transport::{RpcClient, RpcRouter};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::contributor_insights::{RETENTION_DAYS, resource_of, rules};
-use crate::region_history::{CALL_TIMEOUT, InsightsRegionDependencies, READ, TEXT, WRITE};
+use crate::contributor_count_store::{RETENTION_DAYS, resource_of, rules};
+use crate::history_quorum_client::{CALL_TIMEOUT, InsightsRegionDependencies, READ, TEXT, WRITE};
 use crate::store::{BYTES_MAX, HOUR_S, HistoryStore};
 
 const DIGESTS: &str = "insights.digests";
@@ -84,7 +84,7 @@ impl HistoryReplica {
             .catalog
             .current_view()
             .await
-            .and_then(InstanceMonitoringTarget::all)
+            .and_then(InsightsOrLogExportInstance::all)
             .map_err(io::Error::other)?;
         let hour = UnixMillis::now().seconds() / HOUR_S;
         let mut first_hours = BTreeMap::from_iter(instances.into_iter().filter_map(|it| {

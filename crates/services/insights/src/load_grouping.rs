@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 
 use crate::session_counts::{LoadTimeSeries, PeriodSamples, SessionDimensions};
 
@@ -52,9 +52,9 @@ pub(crate) static DIMENSIONS: [LoadDimension; 18] = [
 ];
 
 impl LoadDimension {
-    pub(crate) fn find(name: &str) -> Result<&'static LoadDimension, ApiCallError> {
+    pub(crate) fn find(name: &str) -> Result<&'static LoadDimension, ApiHandlerError> {
         DIMENSIONS.iter().find(|it| it.name == name).ok_or_else(|| {
-            ApiCallError::Invalid(format!(
+            ApiHandlerError::Invalid(format!(
                 "The dimension {name:.100} is not offered: see ListAvailableResourceDimensions."
             ))
         })

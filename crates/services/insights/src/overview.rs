@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_rds::monitored_instances::InstanceMonitoringTarget;
-use quorate_wire::framework::ApiCallError;
+use quorate_rds::monitored_instances::InsightsOrLogExportInstance;
+use quorate_wire::framework::ApiHandlerError;
 use serde::Serialize;
 
 use crate::current_sessions::{BACKUP, CPU, IDLE, QUORUM, RedactedSession, STANDBY};
+use crate::history_quorum_client::InsightsRegionDependencies;
 use crate::load_grouping::{GroupedDimensionKeys, LoadDimension};
-use crate::region_history::InsightsRegionDependencies;
 use crate::session_counts::{LoadTimeSeries, QueryTimeRange};
 
 const LISTED_MAX: usize = 25;
@@ -69,9 +69,9 @@ impl InsightsRegionDependencies {
     /// is reported among the findings.
     pub async fn overview(
         &self,
-        instance: &InstanceMonitoringTarget,
+        instance: &InsightsOrLogExportInstance,
         seconds: u64,
-    ) -> Result<LoadOverview, ApiCallError> {
+    ) -> Result<LoadOverview, ApiHandlerError> {
         let now_s = UnixMillis::now().seconds();
         let (load, sessions) = tokio::join!(
             self.read(
@@ -81,7 +81,7 @@ impl InsightsRegionDependencies {
             self.sessions(instance)
         );
         let load = load?;
-        let mut findings = Vec::from_iter(sessions.as_ref().err().map(ApiCallError::to_string));
+        let mut findings = Vec::from_iter(sessions.as_ref().err().map(ApiHandlerError::to_string));
         let sessions = sessions.unwrap_or_default();
         findings.extend(
             [

@@ -10,13 +10,13 @@ use quorate_engines::{SessionAdminConnection, SessionWaitEvent};
 use quorate_metrics::{MetricSubject, SampleSummary};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::Instance;
-use quorate_rds::monitored_instances::InstanceMonitoringTarget;
+use quorate_rds::monitored_instances::InsightsOrLogExportInstance;
 use quorate_rds_agent::NodeAgentContext;
 use tokio::task::JoinSet;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::current_sessions::{CPU, RedactedSession, connect};
-use crate::region_history::InsightsRegionDependencies;
+use crate::history_quorum_client::InsightsRegionDependencies;
 use crate::session_counts::{LoadTimeSeries, SessionDimensions};
 use crate::store::HOUR_S;
 
@@ -30,14 +30,14 @@ const KEYS_MAX: usize = 4_000;
 pub async fn sample_sessions(host: Arc<NodeAgentContext>, region: InsightsRegionDependencies) {
     let view = host.catalog.view();
     let mut changes = view.watch(&[key_of::<Instance>(""), key_of::<Cluster>("")]);
-    let mut tasks: Vec<(InstanceMonitoringTarget, JoinSet<()>)> = Vec::new();
+    let mut tasks: Vec<(InsightsOrLogExportInstance, JoinSet<()>)> = Vec::new();
     loop {
-        match InstanceMonitoringTarget::all(view) {
+        match InsightsOrLogExportInstance::all(view) {
             Ok(mut due) => {
                 due.retain(|it| {
                     it.insights_days.is_some() && it.node.as_ref() == Some(&host.config.node)
                 });
-                let is_same = |a: &InstanceMonitoringTarget, b: &InstanceMonitoringTarget| {
+                let is_same = |a: &InsightsOrLogExportInstance, b: &InsightsOrLogExportInstance| {
                     a.resource_id == b.resource_id && a.name == b.name
                 };
                 tasks.retain(|(running, _)| due.iter().any(|it| is_same(it, running)));
@@ -60,7 +60,7 @@ pub async fn sample_sessions(host: Arc<NodeAgentContext>, region: InsightsRegion
 async fn sample(
     host: Arc<NodeAgentContext>,
     region: InsightsRegionDependencies,
-    instance: InstanceMonitoringTarget,
+    instance: InsightsOrLogExportInstance,
 ) {
     let mut monitor = None;
     let mut batch = LoadTimeSeries::default();
@@ -96,7 +96,7 @@ async fn sample(
 
 async fn active(
     host: &NodeAgentContext,
-    instance: &InstanceMonitoringTarget,
+    instance: &InsightsOrLogExportInstance,
     kept: &mut Option<Box<dyn SessionAdminConnection>>,
 ) -> Result<Vec<RedactedSession>, String> {
     let monitor = match kept.take() {
@@ -142,7 +142,7 @@ fn keyed(session: RedactedSession, known: &mut BTreeSet<u64>) -> (SessionDimensi
 
 fn report(
     host: &NodeAgentContext,
-    instance: &InstanceMonitoringTarget,
+    instance: &InsightsOrLogExportInstance,
     batch: &LoadTimeSeries,
     at_s: u64,
 ) {

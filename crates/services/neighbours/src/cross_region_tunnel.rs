@@ -18,7 +18,7 @@ use quorate_base::RegionName;
 use quorate_control::CrossRegionCaller;
 use quorate_region::transport::RpcRouter;
 
-use crate::region_client::{NeighbourError, NeighbourRegion, offer};
+use crate::region_client::{CrossRegionCallError, NeighbourRegion, offer};
 
 const OPEN: &str = "tunnel.open";
 const SEND: &str = "tunnel.send";
@@ -146,7 +146,10 @@ impl NeighbourRegion {
     ///
     /// # Errors
     /// When the region does not answer, or refuses the target.
-    pub async fn connect(&self, target: &impl Serialize) -> Result<DuplexStream, NeighbourError> {
+    pub async fn connect(
+        &self,
+        target: &impl Serialize,
+    ) -> Result<DuplexStream, CrossRegionCallError> {
         let number: u64 = self.ask(OPEN, target).await?;
         let (near, far) = tokio::io::duplex(WINDOW_BYTES);
         let neighbour = self.clone();
@@ -167,7 +170,7 @@ impl NeighbourRegion {
         &self,
         number: u64,
         mut reader: ReadHalf<DuplexStream>,
-    ) -> Result<(), NeighbourError> {
+    ) -> Result<(), CrossRegionCallError> {
         loop {
             let bytes = next_bytes(&mut reader).await;
             let taken: Option<()> = self
@@ -184,7 +187,7 @@ impl NeighbourRegion {
         &self,
         number: u64,
         mut writer: WriteHalf<DuplexStream>,
-    ) -> Result<(), NeighbourError> {
+    ) -> Result<(), CrossRegionCallError> {
         while let Some(bytes) = self
             .links
             .call::<_, Option<Bytes>>(&self.region, RECEIVE, &number)

@@ -8,6 +8,6 @@ mod remote_archive_fetch;
 mod shared_backup_folders;
 
 pub use cross_region_tunnel::offer_tunnels;
-pub use region_client::{NeighbourError, NeighbourRegion, offer};
+pub use region_client::{CrossRegionCallError, NeighbourRegion, offer};
 pub use remote_archive_fetch::offer_objects;
-pub use shared_backup_folders::RegionBackupShares;
+pub use shared_backup_folders::LinkedRegionBackupAccess;

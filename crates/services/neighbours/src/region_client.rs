@@ -20,7 +20,7 @@ pub struct NeighbourRegion {
 
 /// Why a request to another region failed.
 #[derive(Debug, thiserror::Error)]
-pub enum NeighbourError {
+pub enum CrossRegionCallError {
     /// The other region does not answer.
     #[error(transparent)]
     Link(#[from] RegionLinkError),
@@ -38,14 +38,16 @@ pub enum NeighbourError {
     Io(#[from] std::io::Error),
 }
 
-impl NeighbourError {
+impl CrossRegionCallError {
     /// Whether the error is permanent, so that a retry would fail too.
     #[must_use]
     pub fn is_final(&self) -> bool {
         matches!(
             self,
-            NeighbourError::Lost(_)
-                | NeighbourError::Link(RegionLinkError::Missing(_) | RegionLinkError::GivenUp(_))
+            CrossRegionCallError::Lost(_)
+                | CrossRegionCallError::Link(
+                    RegionLinkError::Missing(_) | RegionLinkError::GivenUp(_)
+                )
         )
     }
 }
@@ -68,13 +70,13 @@ impl NeighbourRegion {
         &self,
         method: &'static str,
         question: &impl Serialize,
-    ) -> Result<A, NeighbourError> {
+    ) -> Result<A, CrossRegionCallError> {
         let answer: Result<String, String> = self
             .links
             .call(&self.region, method, &serde_json::to_string(question)?)
             .await?;
         Ok(serde_json::from_str(
-            &answer.map_err(NeighbourError::Failed)?,
+            &answer.map_err(CrossRegionCallError::Failed)?,
         )?)
     }
 }

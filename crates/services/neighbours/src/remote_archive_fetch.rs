@@ -15,8 +15,8 @@ use quorate_cipher::ScratchFile;
 use quorate_control::CrossRegionCaller;
 use quorate_region::transport::RpcRouter;
 
-use crate::RegionBackupShares;
-use crate::region_client::{NeighbourError, NeighbourRegion};
+use crate::LinkedRegionBackupAccess;
+use crate::region_client::{CrossRegionCallError, NeighbourRegion};
 
 const PART: &str = "archive.part";
 /// The size of one part in which an archive object is fetched from another region. All parts in flight must pass a 10 Mbit/s link
@@ -25,13 +25,13 @@ const PART_BYTES: usize = 1 << 20;
 const PARTS_IN_FLIGHT: usize = 3;
 
 #[derive(Serialize, Deserialize)]
-enum ObjectPartReply {
+enum CrossRegionArchiveReadReply {
     Read(ObjectFingerprint, Bytes),
     Lost(String),
     Failed(String),
 }
 
-/// Lets other regions read the objects of this node's archive that their [`RegionBackupShares`] cover.
+/// Lets other regions read the objects of this node's archive that their [`LinkedRegionBackupAccess`] cover.
 pub fn offer_objects(
     links: &Arc<CrossRegionCaller>,
     router: &mut RpcRouter,
@@ -42,27 +42,29 @@ pub fn offer_objects(
         let archive = archive.clone();
         let catalog = catalog.clone();
         async move {
-            match RegionBackupShares::of(&catalog, &from)
+            match LinkedRegionBackupAccess::of(&catalog, &from)
                 .admit(name.as_str())
                 .await
             {
                 Ok(true) => {}
                 Ok(false) => {
-                    return ObjectPartReply::Failed(format!(
+                    return CrossRegionArchiveReadReply::Failed(format!(
                         "`{name}` is not being copied to {from}"
                     ));
                 }
-                Err(error) => return ObjectPartReply::Failed(error.to_string()),
+                Err(error) => return CrossRegionArchiveReadReply::Failed(error.to_string()),
             }
             let Some(archive) = archive else {
-                return ObjectPartReply::Failed(format!("it has no archive that offers `{name}`"));
+                return CrossRegionArchiveReadReply::Failed(format!(
+                    "it has no archive that offers `{name}`"
+                ));
             };
             match archive.fetch_part(&name, at, PART_BYTES as u64).await {
-                Ok((info, bytes)) => ObjectPartReply::Read(info, bytes),
+                Ok((info, bytes)) => CrossRegionArchiveReadReply::Read(info, bytes),
                 Err(error @ (ArchiveError::NotFound { .. } | ArchiveError::Corrupt { .. })) => {
-                    ObjectPartReply::Lost(error.to_string())
+                    CrossRegionArchiveReadReply::Lost(error.to_string())
                 }
-                Err(error) => ObjectPartReply::Failed(error.to_string()),
+                Err(error) => CrossRegionArchiveReadReply::Failed(error.to_string()),
             }
         }
     });
@@ -77,7 +79,7 @@ impl NeighbourRegion {
         &self,
         name: &ObjectName,
         folder: &Path,
-    ) -> Result<ScratchFile, NeighbourError> {
+    ) -> Result<ScratchFile, CrossRegionCallError> {
         let (info, first) = self.part(name, 0).await?;
         let starts = (0..info.size_bytes).step_by(PART_BYTES).skip(1);
         let mut rest = stream::iter(starts)
@@ -94,7 +96,7 @@ impl NeighbourRegion {
             next = rest.try_next().await?.map(|(_, part)| part);
         }
         if sum.finalize()[..] != info.sha256.as_bytes()[..] {
-            return Err(NeighbourError::Lost(format!(
+            return Err(CrossRegionCallError::Lost(format!(
                 "the object `{name}` is damaged"
             )));
         }
@@ -105,11 +107,11 @@ impl NeighbourRegion {
         &self,
         name: &ObjectName,
         at: u64,
-    ) -> Result<(ObjectFingerprint, Bytes), NeighbourError> {
+    ) -> Result<(ObjectFingerprint, Bytes), CrossRegionCallError> {
         match self.links.call(&self.region, PART, &(name, at)).await? {
-            ObjectPartReply::Read(info, bytes) => Ok((info, bytes)),
-            ObjectPartReply::Lost(why) => Err(NeighbourError::Lost(why)),
-            ObjectPartReply::Failed(why) => Err(NeighbourError::Failed(why)),
+            CrossRegionArchiveReadReply::Read(info, bytes) => Ok((info, bytes)),
+            CrossRegionArchiveReadReply::Lost(why) => Err(CrossRegionCallError::Lost(why)),
+            CrossRegionArchiveReadReply::Failed(why) => Err(CrossRegionCallError::Failed(why)),
         }
     }
 }
@@ -121,7 +123,7 @@ mod tests {
     use quorate_control::{RegionLink, Txn};
     use quorate_region::transport::RpcServer;
     use quorate_region::{
-        CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity, ProcessRole,
+        CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessRole, ProcessTlsIdentity,
     };
 
     use super::*;
@@ -143,9 +145,9 @@ mod tests {
                 voter: true,
             }],
         };
-        let node = ProcessIdentity::for_node(&ca, &map, &id).unwrap();
+        let node = ProcessTlsIdentity::for_node(&ca, &map, &id).unwrap();
         tokio::spawn(RpcServer::bind(address, &node).await.unwrap().serve(router));
-        let token = ProcessIdentity::issue(&ca, &map, ProcessRole::Neighbour(from.clone()), 1)
+        let token = ProcessTlsIdentity::issue(&ca, &map, ProcessRole::Neighbour(from.clone()), 1)
             .unwrap()
             .token();
         let link = RegionLink {
@@ -184,7 +186,7 @@ mod tests {
         let west = "us-west-2".parse().unwrap();
         let east = link(&west, router).await;
 
-        RegionBackupShares::of(&catalog, &west)
+        LinkedRegionBackupAccess::of(&catalog, &west)
             .open_folder("rds/a".into())
             .await
             .unwrap();

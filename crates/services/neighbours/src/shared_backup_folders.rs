@@ -25,17 +25,17 @@ impl Record for BackupReadGrant {
 }
 
 /// One linked region's permissions to read this region's backups, as of one time.
-pub struct RegionBackupShares<'a> {
+pub struct LinkedRegionBackupAccess<'a> {
     catalog: &'a Catalog,
     region: &'a RegionName,
     now: UnixMillis,
 }
 
-impl<'a> RegionBackupShares<'a> {
+impl<'a> LinkedRegionBackupAccess<'a> {
     /// A region's current permissions to read this region's backups.
     #[must_use]
-    pub fn of(catalog: &'a Catalog, region: &'a RegionName) -> RegionBackupShares<'a> {
-        RegionBackupShares {
+    pub fn of(catalog: &'a Catalog, region: &'a RegionName) -> LinkedRegionBackupAccess<'a> {
+        LinkedRegionBackupAccess {
             catalog,
             region,
             now: UnixMillis::now(),
@@ -133,7 +133,7 @@ mod tests {
     async fn a_region_reads_only_the_folders_that_it_was_given_while_it_uses_them() {
         let catalog = Catalog::in_memory();
         let [west, south] = ["us-west-2", "sa-east-1"].map(|name| name.parse().unwrap());
-        let at = |region, hours: u64| RegionBackupShares {
+        let at = |region, hours: u64| LinkedRegionBackupAccess {
             catalog: &catalog,
             region,
             now: UnixMillis(hours * 3_600_000),

@@ -88,7 +88,7 @@ impl AddressReport {
 
 /// The needs of the endpoints at one address.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct AddressPlacementNeeds {
+pub(crate) struct FloatingAddressNodePreferences {
     /// The node that the address follows, then those that would take over from it. Empty if it follows no one server.
     pub(crate) nodes: Vec<NodeId>,
     pub(crate) is_irreplaceable: bool,
@@ -111,7 +111,7 @@ pub(crate) struct HolderCandidates {
 /// The record that an address is to have.
 pub(crate) fn decide_holder(
     present: &FloatingAddress,
-    demand: &AddressPlacementNeeds,
+    demand: &FloatingAddressNodePreferences,
     nodes: &HolderCandidates,
     now: UnixMillis,
 ) -> FloatingAddress {
@@ -147,7 +147,7 @@ pub(crate) fn decide_holder(
 /// The best holder. A move cuts the connections through an address, so it needs a gain or a reason.
 fn choose_node<'a>(
     present: &'a FloatingAddress,
-    demand: &'a AddressPlacementNeeds,
+    demand: &'a FloatingAddressNodePreferences,
     nodes: &'a HolderCandidates,
 ) -> Option<&'a NodeId> {
     let is_ready = |node: &&NodeId| nodes.ready.contains(node);

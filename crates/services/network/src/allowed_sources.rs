@@ -11,7 +11,7 @@ use quorate_control::{
     key_of,
 };
 
-use crate::registered_settings::RegionNetworkSettings;
+use crate::registered_settings::PublishedNetworkSnapshot;
 use crate::security_groups::SecurityGroup;
 use crate::services_with_endpoints::ServicesWithEndpoints;
 
@@ -58,7 +58,7 @@ impl SourceRestrictionsByPort {
     #[must_use]
     pub fn keys(services: ServicesWithEndpoints) -> Vec<String> {
         let own = vec![key_of::<SecurityGroup>("")];
-        [own, RegionNetworkSettings::keys(), services.keys()].concat()
+        [own, PublishedNetworkSnapshot::keys(), services.keys()].concat()
     }
 
     /// Reads the restrictions. That costs next to nothing in a region without security groups.
@@ -69,7 +69,7 @@ impl SourceRestrictionsByPort {
         view: &View,
         services: ServicesWithEndpoints,
     ) -> Result<SourceRestrictionsByPort, CatalogError> {
-        let hosts = RegionNetworkSettings::read(view)?;
+        let hosts = PublishedNetworkSnapshot::read(view)?;
         if !hosts.closes_by_default() && view.table::<SecurityGroup>()?.is_empty() {
             return Ok(SourceRestrictionsByPort::default());
         }
@@ -123,7 +123,7 @@ pub(crate) fn binding_groups<'a>(
 fn decide_admission(
     exposures: &[ResourceNetworkExposure],
     groups: &DecodedTableCache<SecurityGroup>,
-    hosts: &RegionNetworkSettings,
+    hosts: &PublishedNetworkSnapshot,
 ) -> SourceRestrictionsByPort {
     let own = Vec::from_iter(hosts.own_addresses().into_iter().map(IpNet::from));
     let mut admission = SourceRestrictionsByPort {

@@ -8,7 +8,7 @@ use quorate_control::{CatalogError, Endpoint, EndpointAddress, View};
 
 use crate::address_holders::FloatingAddress;
 use crate::floating_address_controller::api_address;
-use crate::registered_settings::RegionNetworkSettings;
+use crate::registered_settings::PublishedNetworkSnapshot;
 
 /// A snapshot of a region's pool of floating addresses, and of their use.
 #[derive(Debug, Clone, Default)]
@@ -34,7 +34,7 @@ impl AddressAllocator {
             ..AddressAllocator::default()
         };
         if api.is_some() {
-            allocator.pool = RegionNetworkSettings::read(view)?.pool();
+            allocator.pool = PublishedNetworkSnapshot::read(view)?.pool();
         }
         for contested in view
             .table::<FloatingAddress>()?
@@ -155,7 +155,7 @@ mod tests {
     async fn the_pool_has_only_what_every_node_lists_and_no_hosts_own_address() {
         let region = TestRegion::with_pool("10.0.0.0/29").await;
         let pool = || {
-            RegionNetworkSettings::read(region.view())
+            PublishedNetworkSnapshot::read(region.view())
                 .unwrap()
                 .pool()
                 .len()

@@ -7,13 +7,13 @@ use std::ops::RangeInclusive;
 use serde::Serialize;
 
 use quorate_control::{
-    CatalogError, CatalogWorkingCopy, Endpoint, EndpointAddress, EndpointAddressRemapping,
+    CatalogError, CatalogRewriteDraft, Endpoint, EndpointAddress, EndpointAddressRemapping,
     EndpointAddressTable, EndpointWithServingNodes, ResourceNetworkExposure, Txn, View,
 };
 
 use crate::address_range::AddressRange;
 use crate::endpoint_address_allocation::AddressAllocator;
-use crate::registered_settings::RegionNetworkSettings;
+use crate::registered_settings::PublishedNetworkSnapshot;
 use crate::services_with_endpoints::ServicesWithEndpoints;
 
 /// One endpoint's change of address.
@@ -42,7 +42,7 @@ pub enum EndpointMoveError {
 }
 
 /// Plans the moves of one resource after another.
-pub struct EndpointMovePlanner {
+pub struct EndpointReaddressingPlanner {
     allocator: AddressAllocator,
     /// The ranges of further addresses that gateways serve without floating.
     own: Vec<AddressRange>,
@@ -51,7 +51,7 @@ pub struct EndpointMovePlanner {
     range: RangeInclusive<u16>,
 }
 
-impl EndpointMovePlanner {
+impl EndpointReaddressingPlanner {
     /// A planner that avoids the `occupied` addresses, and takes a port of `range` where the one asked for is in use.
     ///
     /// # Errors
@@ -60,11 +60,11 @@ impl EndpointMovePlanner {
         view: &View,
         occupied: BTreeSet<IpAddr>,
         range: RangeInclusive<u16>,
-    ) -> Result<EndpointMovePlanner, CatalogError> {
+    ) -> Result<EndpointReaddressingPlanner, CatalogError> {
         let mut allocator = AddressAllocator::read(view)?;
         occupied.iter().for_each(|it| allocator.exclude(*it));
-        let hosts = RegionNetworkSettings::read(view)?;
-        Ok(EndpointMovePlanner {
+        let hosts = PublishedNetworkSnapshot::read(view)?;
+        Ok(EndpointReaddressingPlanner {
             allocator,
             own: hosts
                 .gateways()
@@ -187,13 +187,13 @@ impl EndpointAddressChange {
 /// # Errors
 /// The draft cannot be read, or `range` has too few ports.
 pub fn return_foreign_endpoints(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     services: ServicesWithEndpoints,
     kept: Vec<AddressRange>,
     range: RangeInclusive<u16>,
 ) -> Result<Vec<EndpointAddressChange>, EndpointMoveError> {
     let view = catalog.to_view();
-    let mut planner = EndpointMovePlanner::read(&view, BTreeSet::new(), range)?;
+    let mut planner = EndpointReaddressingPlanner::read(&view, BTreeSet::new(), range)?;
     planner.allocator.close_pool();
     planner.own = kept;
     let mut moves = Vec::new();
@@ -214,7 +214,8 @@ mod tests {
 
     async fn move_all(region: &TestRegion, occupied: &[&str]) -> Vec<String> {
         let occupied = occupied.iter().map(|it| it.parse().unwrap()).collect();
-        let mut planner = EndpointMovePlanner::read(region.view(), occupied, RANGE).unwrap();
+        let mut planner =
+            EndpointReaddressingPlanner::read(region.view(), occupied, RANGE).unwrap();
         for exposure in SERVICES.exposures(region.view()).unwrap() {
             let moves = planner.plan(&exposure).unwrap();
             let txn = EndpointAddressChange::transaction(&moves, region.view(), SERVICES).unwrap();
@@ -266,7 +267,7 @@ mod tests {
         ] {
             region.resource(name, address, |_| {}).await;
         }
-        let mut draft = CatalogWorkingCopy::of(region.view());
+        let mut draft = CatalogRewriteDraft::of(region.view());
         let moves = return_foreign_endpoints(&mut draft, SERVICES, ranges("10.0.0.131"), RANGE);
         assert_eq!(moves.unwrap()[0].from, at("10.0.0.130:5432"));
         assert_eq!(

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{
     Catalog, CatalogError, Endpoint, EndpointAddress, EndpointAddressRemapping,
-    EndpointOwningService, EndpointWithServingNodes, NodeRecord, Record, RelayedProtocol,
-    ResourceNetworkExposure, Txn, View, key_of, readdress_table,
+    EndpointWithServingNodes, NodeRecord, Record, RelayedProtocol, ResourceNetworkExposure,
+    ServiceEndpointSource, Txn, View, key_of, readdress_table,
 };
 
 use crate::{
@@ -57,7 +57,7 @@ impl Record for TestResource {
 
 struct StubEndpointService;
 
-impl EndpointOwningService for StubEndpointService {
+impl ServiceEndpointSource for StubEndpointService {
     fn keys(&self) -> Vec<String> {
         vec![key_of::<TestResource>("")]
     }

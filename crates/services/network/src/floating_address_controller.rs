@@ -10,23 +10,23 @@ use quorate_control::{
 };
 
 use crate::address_holders::{
-    AddressPlacementNeeds, AddressReport, ApiAddress, FloatingAddress, HolderCandidates,
+    AddressReport, ApiAddress, FloatingAddress, FloatingAddressNodePreferences, HolderCandidates,
     decide_holder,
 };
-use crate::registered_settings::{PublishedNetworkSettings, RegionNetworkSettings};
+use crate::registered_settings::{PublishedNetworkSettings, PublishedNetworkSnapshot};
 use crate::services_with_endpoints::ServicesWithEndpoints;
 
 /// Keeps a record for each floating address that is in use, and has it follow its server.
-pub struct NetworkController {
+pub struct FloatingAddressController {
     services: ServicesWithEndpoints,
     has_addresses: bool,
 }
 
-impl NetworkController {
+impl FloatingAddressController {
     /// A controller for the endpoints of these services.
     #[must_use]
-    pub fn new(services: ServicesWithEndpoints) -> NetworkController {
-        NetworkController {
+    pub fn new(services: ServicesWithEndpoints) -> FloatingAddressController {
+        FloatingAddressController {
             services,
             has_addresses: false,
         }
@@ -35,9 +35,9 @@ impl NetworkController {
     fn demands(
         &self,
         view: &View,
-        hosts: &RegionNetworkSettings,
-    ) -> Result<BTreeMap<IpAddr, AddressPlacementNeeds>, CatalogError> {
-        let mut demands: BTreeMap<IpAddr, AddressPlacementNeeds> = BTreeMap::new();
+        hosts: &PublishedNetworkSnapshot,
+    ) -> Result<BTreeMap<IpAddr, FloatingAddressNodePreferences>, CatalogError> {
+        let mut demands: BTreeMap<IpAddr, FloatingAddressNodePreferences> = BTreeMap::new();
         if hosts.floating_nodes().next().is_none() {
             return Ok(demands);
         }
@@ -69,7 +69,7 @@ impl NetworkController {
                 demand.is_irreplaceable = endpoint.is_irreplaceable;
             }
         }
-        demands.extend(api.map(|address| (address, AddressPlacementNeeds::default())));
+        demands.extend(api.map(|address| (address, FloatingAddressNodePreferences::default())));
         Ok(demands)
     }
 }
@@ -80,13 +80,13 @@ pub(crate) fn api_address(view: &View) -> Result<Option<IpAddr>, CatalogError> {
         .map(|it| it.record.0))
 }
 
-impl Controller for NetworkController {
+impl Controller for FloatingAddressController {
     fn plans(
         &mut self,
         view: &View,
         roster: NodeRoster,
     ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
-        let hosts = RegionNetworkSettings::read(view)?;
+        let hosts = PublishedNetworkSnapshot::read(view)?;
         let demands = self.demands(view, &hosts)?;
         let records = view.table::<FloatingAddress>()?;
         let mut plans = obsolete_records(view, &hosts)?;
@@ -129,7 +129,7 @@ impl Controller for NetworkController {
 
     fn inputs(&self) -> Vec<String> {
         let own = vec![key_of::<Endpoint>(""), key_of::<ApiAddress>("")];
-        [own, RegionNetworkSettings::keys(), self.services.keys()].concat()
+        [own, PublishedNetworkSnapshot::keys(), self.services.keys()].concat()
     }
 }
 
@@ -145,7 +145,7 @@ fn describe(record: &FloatingAddress) -> String {
 /// Removes the records of gateways that are gone, and an API address that no node lists any more.
 fn obsolete_records(
     view: &View,
-    hosts: &RegionNetworkSettings,
+    hosts: &PublishedNetworkSnapshot,
 ) -> Result<Vec<PlannedCatalogChange>, CatalogError> {
     let now = UnixMillis::now();
     let mut plans = Vec::new();
@@ -225,8 +225,8 @@ mod tests {
         ] {
             region.resource(name, at, |_| {}).await;
         }
-        let hosts = RegionNetworkSettings::read(region.view()).unwrap();
-        let demands = NetworkController::new(SERVICES).demands(region.view(), &hosts);
+        let hosts = PublishedNetworkSnapshot::read(region.view()).unwrap();
+        let demands = FloatingAddressController::new(SERVICES).demands(region.view(), &hosts);
         let followed = Vec::from_iter(demands.unwrap().into_values().map(|it| it.nodes));
         assert_eq!(followed, ["", "a", ""].map(nodes));
     }

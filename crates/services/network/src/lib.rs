@@ -22,15 +22,15 @@ pub use address_range::AddressRange;
 pub use allowed_sources::{SourceRestriction, SourceRestrictionsByPort};
 pub use endpoint_address_allocation::AddressAllocator;
 pub use endpoint_readdressing::{
-    EndpointAddressChange, EndpointMoveError, EndpointMovePlanner, return_foreign_endpoints,
+    EndpointAddressChange, EndpointMoveError, EndpointReaddressingPlanner, return_foreign_endpoints,
 };
-pub use floating_address_controller::NetworkController;
+pub use floating_address_controller::FloatingAddressController;
 pub use registered_settings::{
-    EndpointHostKind, GatewayNetworkSettings, PublishedNetworkSettings, RegionNetworkSettings,
+    EndpointHostKind, GatewayNetworkSettings, PublishedNetworkSettings, PublishedNetworkSnapshot,
 };
 pub use security_groups::{SecurityGroup, SecurityGroupChange, SecurityGroupError};
 pub use services_with_endpoints::ServicesWithEndpoints;
 pub use status::{
     ADDRESSES_WARNING, AddressStatus, FIREWALL_WARNING, MIRROR_WARNING, NetworkStatus,
-    NetworkWarning, REFUSALS_KEY, SecurityGroupUsage, WARNING_PREFIX,
+    NetworkWarning, REFUSALS_KEY, SecurityGroupStatusRow, WARNING_PREFIX,
 };

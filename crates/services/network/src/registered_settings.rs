@@ -71,13 +71,13 @@ impl PublishedNetworkSettings {
 
 /// A snapshot of the network settings of a region's nodes and gateways.
 #[derive(Debug, Clone, Default)]
-pub struct RegionNetworkSettings {
+pub struct PublishedNetworkSnapshot {
     /// Each node's address, and its settings unless it runs a release without any.
     pub(crate) nodes: BTreeMap<NodeId, (SocketAddr, Option<PublishedNetworkSettings>)>,
     pub(crate) gateways: Vec<PublishedNetworkSettings>,
 }
 
-impl RegionNetworkSettings {
+impl PublishedNetworkSnapshot {
     /// The catalog keys that a snapshot depends on.
     #[must_use]
     pub fn keys() -> Vec<String> {
@@ -91,7 +91,7 @@ impl RegionNetworkSettings {
     ///
     /// # Errors
     /// The catalog cannot be read.
-    pub fn read(view: &View) -> Result<RegionNetworkSettings, CatalogError> {
+    pub fn read(view: &View) -> Result<PublishedNetworkSnapshot, CatalogError> {
         // A node registers its settings first, so this order finds them for every node.
         let nodes = view.table::<NodeRecord>()?;
         let settings = view.table::<PublishedNetworkSettings>()?;
@@ -109,7 +109,7 @@ impl RegionNetworkSettings {
             .filter(|it| it.gateway.as_ref().is_some_and(counts))
             .cloned()
             .collect();
-        Ok(RegionNetworkSettings { nodes, gateways })
+        Ok(PublishedNetworkSnapshot { nodes, gateways })
     }
 
     fn node_settings(&self) -> impl Iterator<Item = &PublishedNetworkSettings> {

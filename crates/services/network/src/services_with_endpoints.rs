@@ -1,13 +1,13 @@
 //! The services whose resources have endpoints, taken as one.
 
 use quorate_control::{
-    CatalogError, Endpoint, EndpointAddressRemapping, EndpointOwningService,
-    ResourceNetworkExposure, Txn, View, readdress_table,
+    CatalogError, Endpoint, EndpointAddressRemapping, ResourceNetworkExposure,
+    ServiceEndpointSource, Txn, View, readdress_table,
 };
 
 /// All services whose resources have endpoints.
 #[derive(Clone, Copy, Default)]
-pub struct ServicesWithEndpoints(pub &'static [&'static dyn EndpointOwningService]);
+pub struct ServicesWithEndpoints(pub &'static [&'static dyn ServiceEndpointSource]);
 
 impl ServicesWithEndpoints {
     /// The catalog keys that the exposures depend on.

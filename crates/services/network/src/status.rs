@@ -14,7 +14,7 @@ use crate::address_holders::{AddressReport, FloatingAddress};
 use crate::address_range::AddressRange;
 use crate::allowed_sources::binding_groups;
 use crate::floating_address_controller::api_address;
-use crate::registered_settings::{EndpointHostKind, RegionNetworkSettings};
+use crate::registered_settings::{EndpointHostKind, PublishedNetworkSnapshot};
 use crate::security_groups::SecurityGroup;
 use crate::services_with_endpoints::ServicesWithEndpoints;
 
@@ -42,7 +42,7 @@ pub struct NetworkStatus {
     /// The number of floating addresses that nothing uses.
     pub spare: usize,
     /// The groups that are defined, or that a resource names.
-    pub security_groups: Vec<SecurityGroupUsage>,
+    pub security_groups: Vec<SecurityGroupStatusRow>,
     /// The resources that admit every source.
     pub open_to_all: Vec<String>,
     /// The nodes that the region does not reach. If one still runs, it admits the sources that it last knew.
@@ -68,7 +68,7 @@ pub struct AddressStatus {
 
 /// A security group, with the resources that name it.
 #[derive(Debug, Clone, Serialize)]
-pub struct SecurityGroupUsage {
+pub struct SecurityGroupStatusRow {
     /// The group's id.
     pub id: String,
     /// The group's sources; none if nobody has defined it.
@@ -121,7 +121,7 @@ impl NetworkStatus {
         sessions: &NodeSessions,
         services: ServicesWithEndpoints,
     ) -> Result<NetworkStatus, CatalogError> {
-        let hosts = RegionNetworkSettings::read(view)?;
+        let hosts = PublishedNetworkSnapshot::read(view)?;
         let exposures = services.exposures(view)?;
         let mut status = NetworkStatus {
             api: api_address(view)?,
@@ -156,7 +156,7 @@ impl NetworkStatus {
         &mut self,
         view: &View,
         sessions: &NodeSessions,
-        hosts: &RegionNetworkSettings,
+        hosts: &PublishedNetworkSnapshot,
         exposures: &[ResourceNetworkExposure],
     ) -> Result<(), CatalogError> {
         let mut users: BTreeMap<IpAddr, BTreeMap<String, BTreeSet<u16>>> = BTreeMap::new();
@@ -215,7 +215,7 @@ impl NetworkStatus {
     fn read_groups(
         &mut self,
         view: &View,
-        hosts: &RegionNetworkSettings,
+        hosts: &PublishedNetworkSnapshot,
         exposures: &[ResourceNetworkExposure],
     ) -> Result<(), CatalogError> {
         let groups = view.table::<SecurityGroup>()?;
@@ -237,7 +237,7 @@ impl NetworkStatus {
                     .insert(exposure.resource.clone());
             }
         }
-        let status = |(id, resources): (&String, _)| SecurityGroupUsage {
+        let status = |(id, resources): (&String, _)| SecurityGroupStatusRow {
             sources: groups.get(id).map(|it| it.record.sources.clone()),
             id: id.clone(),
             resources,
@@ -249,7 +249,7 @@ impl NetworkStatus {
     /// Warns of the endpoints that would not outlive their host, or that no host serves.
     fn advise_on_protection(
         &self,
-        hosts: &RegionNetworkSettings,
+        hosts: &PublishedNetworkSnapshot,
         exposures: &[ResourceNetworkExposure],
     ) -> Vec<NetworkWarning> {
         let with = |is: &dyn Fn(Option<IpAddr>) -> bool| {
@@ -334,7 +334,7 @@ impl NetworkStatus {
         advice.into_iter().flatten().collect()
     }
 
-    fn advise_on_releases(&self, hosts: &RegionNetworkSettings) -> Option<NetworkWarning> {
+    fn advise_on_releases(&self, hosts: &PublishedNetworkSnapshot) -> Option<NetworkWarning> {
         let is_needed =
             hosts.closes_by_default() || self.security_groups.iter().any(|it| it.sources.is_some());
         let older = hosts

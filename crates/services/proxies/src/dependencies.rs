@@ -26,12 +26,12 @@ pub struct ProxyDependencies {
     /// The recorder of the DB proxies' metrics.
     pub recorder: MetricRecorder,
     /// The gateway's other services that proxies use.
-    pub services: Box<dyn GatewayEndpointHooks>,
+    pub services: Box<dyn GatewayServicesForProxies>,
 }
 
 /// The services that other parts of a gateway provide to DB proxies.
 #[async_trait]
-pub trait GatewayEndpointHooks: Send + Sync {
+pub trait GatewayServicesForProxies: Send + Sync {
     /// A TLS acceptor with a certificate for the region's endpoints. Waits until the first certificate is available.
     async fn acceptor(&self) -> TlsAcceptor;
 

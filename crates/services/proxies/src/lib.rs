@@ -11,5 +11,5 @@ mod region_proxies;
 mod running_proxy;
 mod session_services;
 
-pub use dependencies::{GatewayEndpointHooks, ProxyDependencies};
+pub use dependencies::{GatewayServicesForProxies, ProxyDependencies};
 pub use region_proxies::RunningRegionProxies;

@@ -13,12 +13,13 @@ use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::desired_parameters::{DesiredParameters, may_hold_own_data};
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
-    EventCategory, Instance, OptionGroup, ParameterGroup, RemoteFollowerRegistration, TopologyRole,
+    EventCategory, Instance, OptionGroup, ParameterGroup, PrimaryOrStandby,
+    RemoteFollowerRegistration,
 };
 use quorate_rds::offerings::AUDIT_OPTION;
-use quorate_rds::proxies::PlannedFailoverOrReboot;
+use quorate_rds::proxies::ProxyDrainCause;
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 use crate::member_inputs::lineage;
 use crate::reconcile_loop::ReconcileError;
 
@@ -97,12 +98,7 @@ impl MemberAssignment {
             key_of::<ParameterGroup>(&instance.settings.parameter_group),
             key_of::<RemoteFollowerRegistration>(""),
         ];
-        keys.extend(
-            instance
-                .order
-                .is_some()
-                .then(PlannedFailoverOrReboot::inputs),
-        );
+        keys.extend(instance.order.is_some().then(ProxyDrainCause::inputs));
         keys.extend(instance.source.as_deref().map(key_of::<Instance>));
         keys
     }
@@ -159,10 +155,10 @@ impl MemberAssignment {
 
     /// The primary that this server should replicate from: its own instance's for a standby, and its source's for a read replica.
     /// None while that primary cannot be replicated from.
-    pub(crate) fn upstream(&self, role: TopologyRole) -> Option<UpstreamPrimary> {
+    pub(crate) fn upstream(&self, role: PrimaryOrStandby) -> Option<UpstreamPrimary> {
         let followed = match role {
-            TopologyRole::Standby => self.instance(),
-            TopologyRole::Primary => {
+            PrimaryOrStandby::Standby => self.instance(),
+            PrimaryOrStandby::Primary => {
                 let source = self.source.as_ref()?;
                 Some(source).filter(|source| can_follow(self.instance(), source))?
             }

@@ -6,9 +6,9 @@ use quorate_base::Revision;
 use quorate_control::{DIRECTORY_ID, certificate_names};
 use quorate_engines::{EngineError, MemberPaths, SqlServer, TlsPemBundle};
 use quorate_rds::cross_region::EngineCertificateInputs;
-use quorate_region::{IssuedCertificate, NodeDirectoryRecord};
+use quorate_region::{AddressAndRevocationRecord, IssuedCertificate};
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 
 const DOING: &str = "make a certificate";
@@ -36,7 +36,7 @@ impl MemberCertificateRefresher {
         let directory = host
             .catalog
             .view()
-            .revision_of::<NodeDirectoryRecord>(DIRECTORY_ID);
+            .revision_of::<AddressAndRevocationRecord>(DIRECTORY_ID);
         let has_new_names = std::mem::replace(&mut self.directory, directory) != directory;
         let renewed = async {
             let trust = EngineCertificateInputs::of(host.catalog.view(), resource_id)?;

@@ -9,8 +9,8 @@ use quorate_rds::cross_region::CrossRegionRelay;
 use quorate_rds::model::{CrossRegionInstanceSource, SourceRegionContact};
 use quorate_rds::offerings::EngineProgram;
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 

@@ -11,7 +11,7 @@ use quorate_control::keep_recording;
 use quorate_engines::{
     EngineError, FlushedPositionFile, LastRelayLogTransaction, ScrubOrRebuildRequest, blocking,
 };
-use quorate_integrity::ExtentCheckDepth;
+use quorate_integrity::CheckpointLossCheckDepth;
 
 use crate::engine_traits::ServerHandle;
 use crate::member_state::LocalMember;
@@ -101,7 +101,7 @@ impl LocalMember {
                 Err(_) => 0,
             };
             let lost = self
-                .first_lost_file(&self.assignment()?, ExtentCheckDepth::Lengths)
+                .first_lost_file(&self.assignment()?, CheckpointLossCheckDepth::Lengths)
                 .await;
             let is_known = self
                 .last_scrub()

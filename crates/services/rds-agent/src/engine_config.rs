@@ -12,9 +12,9 @@ use quorate_rds::desired_parameters::DesiredParameters;
 use quorate_rds::model::Instance;
 use rand::RngExt;
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
 use crate::certificates::prepare_folder;
-use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 

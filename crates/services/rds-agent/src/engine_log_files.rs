@@ -11,7 +11,7 @@ use quorate_engines::{EngineError, EngineOsAccount};
 use quorate_rds::log_file_rpc::{LOGS_METHOD, LogFileOwner, LogFileRequest, read_logs};
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 
 /// The interval between checks of the logs' sizes. A check also runs at the start of each hour.
 const KEEP_EVERY: Duration = Duration::from_secs(5);

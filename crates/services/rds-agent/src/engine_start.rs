@@ -11,8 +11,8 @@ use quorate_engines::{CgroupLimits, EngineError, EngineExitKind};
 use quorate_postgres::UpstreamSettings;
 use quorate_rds::desired_parameters::DesiredParameters;
 use quorate_rds::model::{
-    CopyLifecycleState, EventCategory, Instance, ParameterGroup, QueuedInstanceOperation,
-    TopologyRole,
+    EventCategory, Instance, InstanceMemberLifecycle, ParameterGroup, PrimaryOrStandby,
+    QueuedInstanceOperation,
 };
 use quorate_rds::offerings::find_class;
 use quorate_rds::withheld_parameters::WithheldParameters;
@@ -169,7 +169,7 @@ impl LocalMember {
     /// Whether this member is the primary, whose state determines the whole instance's status.
     fn determines_status(&self, assignment: &MemberAssignment) -> bool {
         let topology = &assignment.instance().topology;
-        topology.role_of(&self.host.config.node) == Some(TopologyRole::Primary)
+        topology.role_of(&self.host.config.node) == Some(PrimaryOrStandby::Primary)
     }
 
     /// Records a reconcile step that failed while no engine runs. The instance is marked as failed if its engine stays down for
@@ -216,7 +216,7 @@ impl LocalMember {
         let message = format!("The DB instance does not start: {}", error.reason());
         let event = Some((message.as_str(), EventCategory::Failure));
         if let Err(e) = self
-            .set_state(&assignment, CopyLifecycleState::Failed, event)
+            .set_state(&assignment, InstanceMemberLifecycle::Failed, event)
             .await
         {
             // Only log the error: the engine's next failed step records the failure in the catalog again.

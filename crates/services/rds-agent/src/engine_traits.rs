@@ -7,31 +7,31 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use quorate_backup::ArchivedLogRun;
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::smoke_test::SmokeTestEnvironment;
 use quorate_engines::{
     ArchivedLogPosition, ChecksumComparison, EngineError, EngineOsAccount, EngineParameterInfo,
-    MemberPaths, SqlServer, TableChecksumPass, UpgradeTool,
+    MajorVersionUpgrader, MemberPaths, RestoreCheckChecksums, SqlServer,
 };
-use quorate_integrity::{ExtentCheckDepth, FirstBadPage, PageFormat, RecoverableLogEnd};
+use quorate_integrity::{CheckpointLossCheckDepth, FirstBadPage, PageFormat, RecoverableLogEnd};
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::model::{ArchivedLogOffset, LogToReplay, MajorUpgrade, Snapshot};
 use quorate_rds::offerings::EngineProgram;
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::engine_start::EngineStartOptions;
 use crate::member_state::{LocalMember, RunningEngine};
 use crate::mysql::MysqlEngine;
 use crate::postgres::PostgresEngine;
+use crate::primary_log_loss_check::ComparableLogEnd;
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
 use crate::snapshot_attempt::{SnapshotAttemptInputs, SnapshotCopyMethod};
-use crate::startup_log_comparison::LogEndPosition;
 
 /// The engine-specific operations on a DB instance's data that need no running server.
 #[async_trait]
-pub(crate) trait OfflineEngineOperations: Sync {
+pub(crate) trait EngineDataFolderOperations: Sync {
     /// Whether the member's folder holds a whole database.
     fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError>;
 
@@ -87,7 +87,7 @@ pub(crate) trait OfflineEngineOperations: Sync {
         &self,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        check: ExtentCheckDepth,
+        check: CheckpointLossCheckDepth,
     ) -> Result<Vec<FirstBadPage>, ReconcileError>;
 
     /// The major version of a data folder; none if the folder holds no whole database. Blocks.
@@ -118,7 +118,7 @@ pub(crate) trait OfflineEngineOperations: Sync {
         bytes_per_s: u64,
     ) -> Result<Vec<FirstBadPage>, ReconcileError>;
 
-    /// Has a running member write its changed pages, if [`OfflineEngineOperations::lost_pages`] can then judge more of them.
+    /// Has a running member write its changed pages, if [`EngineDataFolderOperations::lost_pages`] can then judge more of them.
     async fn prepare_scrub(
         &self,
         member: &LocalMember,
@@ -132,7 +132,7 @@ pub(crate) trait OfflineEngineOperations: Sync {
         member: &LocalMember,
         assignment: &MemberAssignment,
         scan: Option<RecoverableLogEnd>,
-    ) -> Result<Option<LogEndPosition>, ReconcileError>;
+    ) -> Result<Option<ComparableLogEnd>, ReconcileError>;
 
     /// Whether this member's log files end before `archived`, although that position was archived from this very copy of the data.
     async fn ends_before(
@@ -158,7 +158,7 @@ pub(crate) trait OfflineEngineOperations: Sync {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-    ) -> Result<MemberReconcileOutcome, ReconcileError>;
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError>;
 
     /// Rewinds or recopies a member's data, so that it can replicate from a primary whose log has diverged from its own.
     async fn realign(
@@ -175,7 +175,7 @@ pub(crate) trait OfflineEngineOperations: Sync {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<MemberReconcileOutcome, ReconcileError>;
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError>;
 
     /// Runs the backup tool's prepare phase on a snapshot that was stored without it.
     async fn prepare_copy(
@@ -193,7 +193,7 @@ pub(crate) trait OfflineEngineOperations: Sync {
         assignment: &MemberAssignment,
         place: &MemberPaths,
         log: &LogToReplay,
-        sums: Option<&mut TableChecksumPass>,
+        sums: Option<&mut RestoreCheckChecksums>,
     ) -> Result<(), ReconcileError>;
 
     /// Keeps the log that a read replica had received, and not applied, out of its restored snapshot in the folder `place`.
@@ -211,7 +211,7 @@ pub(crate) trait OfflineEngineOperations: Sync {
         member: &LocalMember,
         assignment: &MemberAssignment,
         place: &MemberPaths,
-        sums: &TableChecksumPass,
+        sums: &RestoreCheckChecksums,
     ) -> Result<ChecksumComparison, ReconcileError>;
 }
 
@@ -249,7 +249,7 @@ pub(crate) trait InstanceServer: SqlServer {
         self: Arc<Self>,
         member: &mut LocalMember,
         assignment: &MemberAssignment,
-    ) -> Result<MemberReconcileOutcome, ReconcileError>;
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError>;
 
     /// Runs the engine-specific part of one periodic supervision pass over a standby or replica.
     async fn follow_round(
@@ -257,7 +257,7 @@ pub(crate) trait InstanceServer: SqlServer {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<MemberReconcileOutcome, ReconcileError>;
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError>;
 
     /// Promotes a standby or replica to primary, after it has applied all log that it received.
     async fn take_over(
@@ -290,14 +290,14 @@ pub(crate) trait InstanceServer: SqlServer {
         assignment: &MemberAssignment,
         wanted: &MajorUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError>;
+    ) -> Result<Arc<dyn MajorVersionUpgrader>, ReconcileError>;
 }
 
 /// A shared handle to a member's running database server.
 pub(crate) type ServerHandle = Arc<dyn InstanceServer>;
 
 /// The implementation (PostgreSQL, or MySQL and MariaDB) for an engine version.
-pub(crate) fn engine_of(engine_version: &str) -> &'static dyn OfflineEngineOperations {
+pub(crate) fn engine_of(engine_version: &str) -> &'static dyn EngineDataFolderOperations {
     match EngineProgram::of_version(engine_version) {
         EngineProgram::Postgres => &PostgresEngine,
         EngineProgram::Mariadb | EngineProgram::Mysql => &MysqlEngine,
@@ -306,7 +306,7 @@ pub(crate) fn engine_of(engine_version: &str) -> &'static dyn OfflineEngineOpera
 
 impl MemberAssignment {
     /// The instance's engine.
-    pub(crate) fn engine(&self) -> &'static dyn OfflineEngineOperations {
+    pub(crate) fn engine(&self) -> &'static dyn EngineDataFolderOperations {
         engine_of(&self.instance().settings.engine_version)
     }
 }

@@ -1,12 +1,12 @@
 //! Supervision of a standby or a read replica.
 
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_rds::decide::member::MemberStepInputs;
 use quorate_rds::decide::rolling_restart::{RollingRestartStep, decide_standby_renewal};
 use quorate_rds::model::{
     EventCategory, Instance, QueuedInstanceOperation, ReportedMemberEngineState,
 };
-use quorate_rds::proxies::PlannedFailoverOrReboot;
+use quorate_rds::proxies::ProxyDrainCause;
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
@@ -18,7 +18,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         if let Some(progress) = self.restart_reader(assignment).await? {
             return Ok(progress);
         }
@@ -27,7 +27,7 @@ impl LocalMember {
         }
         match self.engine.as_ref().map(|engine| engine.server.clone()) {
             Some(server) => server.follow_round(self, assignment, facts).await,
-            None => Ok(MemberReconcileOutcome::Done),
+            None => Ok(DatabaseMemberReconcileOutcome::Done),
         }
     }
 
@@ -36,13 +36,12 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
     ) -> Result<bool, ReconcileError> {
-        let Some(restart) =
-            PlannedFailoverOrReboot::reader(assignment.instance(), &self.host.config.node)
-                .filter(|_| self.engine.is_some())
+        let Some(restart) = ProxyDrainCause::reader(assignment.instance(), &self.host.config.node)
+            .filter(|_| self.engine.is_some())
         else {
             return Ok(false);
         };
-        self.inputs.push(PlannedFailoverOrReboot::inputs());
+        self.inputs.push(ProxyDrainCause::inputs());
         Ok(!restart.request(&self.host.catalog).await?)
     }
 
@@ -52,7 +51,7 @@ impl LocalMember {
         assignment: &MemberAssignment,
     ) -> Result<(), ReconcileError> {
         if let Some(restart) =
-            PlannedFailoverOrReboot::reader(assignment.instance(), &self.host.config.node)
+            ProxyDrainCause::reader(assignment.instance(), &self.host.config.node)
         {
             restart.finish(&self.host.catalog).await?;
         }
@@ -64,7 +63,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<Option<MemberReconcileOutcome>, ReconcileError> {
+    ) -> Result<Option<DatabaseMemberReconcileOutcome>, ReconcileError> {
         let instance = assignment.instance();
         let Some(engine) = self
             .engine
@@ -82,7 +81,7 @@ impl LocalMember {
             RollingRestartStep::Keep => return Ok(None),
             RollingRestartStep::Restart => {
                 if self.awaits_proxies(assignment).await? {
-                    return Ok(Some(MemberReconcileOutcome::Waiting));
+                    return Ok(Some(DatabaseMemberReconcileOutcome::Waiting));
                 }
                 self.report_state(ReportedMemberEngineState::Starting, facts, None);
                 self.restart(None).await?;
@@ -98,21 +97,21 @@ impl LocalMember {
                     .await?;
             }
         }
-        Ok(Some(MemberReconcileOutcome::Done))
+        Ok(Some(DatabaseMemberReconcileOutcome::Done))
     }
 
     /// Restarts a reader of a Multi-AZ DB cluster when a user has ordered it.
     async fn restart_reader(
         &mut self,
         assignment: &MemberAssignment,
-    ) -> Result<Option<MemberReconcileOutcome>, ReconcileError> {
+    ) -> Result<Option<DatabaseMemberReconcileOutcome>, ReconcileError> {
         let zone = Some(self.host.config.node.zone());
         let form = assignment.instance().cluster.as_ref();
         if form.is_none_or(|form| form.restart != zone) {
             return Ok(None);
         }
         if self.awaits_proxies(assignment).await? {
-            return Ok(Some(MemberReconcileOutcome::Waiting));
+            return Ok(Some(DatabaseMemberReconcileOutcome::Waiting));
         }
         assignment
             .change(&self.host, None, |instance| {
@@ -123,7 +122,7 @@ impl LocalMember {
             .await?;
         self.restart(None).await?;
         self.release_proxies(assignment).await?;
-        Ok(Some(MemberReconcileOutcome::Done))
+        Ok(Some(DatabaseMemberReconcileOutcome::Done))
     }
 
     /// Opens a read replica's endpoint; restarts its engine when a reboot was requested.

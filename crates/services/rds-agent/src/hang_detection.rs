@@ -11,15 +11,15 @@ use tokio::time::{Instant, sleep_until, timeout};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn};
 use quorate_engines::{SqlServer, WalPosition};
-use quorate_rds::clusters::model::{Cluster, ClusterMemberRunIntent};
+use quorate_rds::clusters::model::{Cluster, MemberDeletionIntent};
 use quorate_rds::decide::hang_detection::{EngineHangSymptoms, PROBE_EVERY, is_hung, is_stalled};
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
-    CopyLifecycleState, DesiredInstanceState, EventCategory, Instance, MemberReport,
+    DesiredInstanceState, EventCategory, Instance, InstanceMemberLifecycle, MemberReport,
     QueuedInstanceOperation,
 };
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 
 /// A node warns of an engine from this many probes on, and its resource then counts as taking no writes.
@@ -163,7 +163,7 @@ fn with_role(
         let is_replaced = topology
             .members
             .get(node)
-            .is_none_or(|own| own.state == CopyLifecycleState::Building);
+            .is_none_or(|own| own.state == InstanceMemberLifecycle::Building);
         facts.is_to_end = instance.desired != DesiredInstanceState::Running
             || if facts.writes { reboots } else { is_replaced };
         return Ok(Some((stored.id, facts)));
@@ -174,7 +174,7 @@ fn with_role(
             facts.is_on_volume = true;
             facts.writes = cluster.writer.as_ref() == Some(name);
             facts.is_to_end = member.order.is_some()
-                || member.desired != ClusterMemberRunIntent::Running
+                || member.desired != MemberDeletionIntent::Running
                 || cluster.desired != DesiredInstanceState::Running;
             return Ok(Some((name.clone(), facts)));
         }

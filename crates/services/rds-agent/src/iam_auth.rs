@@ -18,7 +18,7 @@ use quorate_postgres::PostgresInstall;
 use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::sigv4::login_token::{ExpectedLogin, LoginTokenChecker, RDS};
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 use crate::iam_auth::token_endpoints::IamLoginEndpoints;
 
 /// The first PostgreSQL version in which a role's creator automatically becomes a member of it.

@@ -8,7 +8,7 @@ use quorate_postgres::PostgresInstall;
 use quorate_rds::model::{HostEngineList, InstalledEngineVersion};
 use quorate_rds::offerings::{EngineProgram, PRELOAD_LIBRARIES};
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 
 /// The engines installed on a host. If an engine is missing, the node reports that and does not run it.
 #[derive(Debug, Clone, Default)]

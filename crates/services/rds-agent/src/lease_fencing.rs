@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use quorate_engines::LeaseDeadline;
 use quorate_rds::model::Instance;
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 use crate::engine_traits::ServerHandle;
 
 /// The deadline at which the supervisor process (guard) fences the engine, for a lease that ends at `until`.

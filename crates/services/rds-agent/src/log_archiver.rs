@@ -21,7 +21,7 @@ use quorate_backup::{
 };
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, next_tick, retry};
-use quorate_engines::{EngineError, TransactionLogByteRange, UnarchivedLogRanges};
+use quorate_engines::{EngineError, TransactionLogByteRange, TransactionLogTail};
 use quorate_rds::decide::backup::automated_of;
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
@@ -29,8 +29,8 @@ use quorate_rds::model::{
     LogArchiverId, Snapshot, resource_id,
 };
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::engine_traits::ServerHandle;
 use crate::member_state::LocalMember;
 
@@ -262,7 +262,7 @@ impl LogArchiverLoop {
             // Start the chain of archived log with an empty file, to test the archive. If even that cannot be stored, the engine
             // retains no WAL or binlog for archiving.
             run.source.server.release_archived(&run.at).await?;
-            let nothing = UnarchivedLogRanges {
+            let nothing = TransactionLogTail {
                 parts: Vec::new(),
                 end: run.at.clone(),
                 left_at: None,
@@ -366,7 +366,7 @@ impl LogArchiverLoop {
     /// Uploads a range of the WAL or binlog to the archive as one file, and records that file in the catalog.
     async fn store(
         &mut self,
-        what: UnarchivedLogRanges<ArchivedLogPosition>,
+        what: TransactionLogTail<ArchivedLogPosition>,
         marked_at: Option<UnixMillis>,
         until: UnixMillis,
     ) -> Result<(), ArchiverError> {

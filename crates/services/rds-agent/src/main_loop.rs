@@ -11,7 +11,7 @@ use quorate_engines::{EngineError, MemberPaths};
 use quorate_rds::model::Instance;
 use quorate_region::transport::RpcRouter;
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::trial_restore::run_trials;
 
@@ -22,10 +22,10 @@ impl NodeAgentContext {
         crate::cutover::route(self, router);
         crate::mysql::route(self, router);
         crate::engine_log_files::route(self, router);
-        crate::peer_reports::route(self, router);
-        crate::startup_log_comparison::route(self, router);
+        crate::peer_report_rpc::route(self, router);
+        crate::primary_log_loss_check::route(self, router);
         crate::operator_copy_commands::route(self, router);
-        crate::retired_copy_snapshot::route(self, router);
+        crate::retired_copy_export::route(self, router);
         crate::scrub::route(self, router);
         crate::postgres::route_page_versions(self, router);
     }

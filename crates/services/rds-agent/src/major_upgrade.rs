@@ -12,13 +12,13 @@
 //! - An upgrade that is interrupted before that restarts from the check. One interrupted after it is finished at the next poll.
 
 use quorate_base::UnixMillis;
-use quorate_control::{MemberReconcileOutcome, StoredRecord};
+use quorate_control::{DatabaseMemberReconcileOutcome, StoredRecord};
 use quorate_engines::{EngineError, MemberMarker, MemberPaths, MemberRole, StopMode};
 use quorate_rds::decide::member::MemberStepInputs;
 use quorate_rds::desired_parameters::DesiredParameters;
 use quorate_rds::model::{
     DesiredInstanceState, EventCategory, Instance, MajorUpgrade, MajorUpgradeStage, ParameterGroup,
-    ReportedMemberEngineState, Snapshot, SnapshotStatus, TopologyRole,
+    PrimaryOrStandby, ReportedMemberEngineState, Snapshot, SnapshotStatus,
 };
 
 use crate::assignment::MemberAssignment;
@@ -168,8 +168,11 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
-        if assignment.upgraded_source(TopologyRole::Primary).is_some() {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
+        if assignment
+            .upgraded_source(PrimaryOrStandby::Primary)
+            .is_some()
+        {
             self.report_building(assignment).await?;
             return self.upgrade_replica(assignment).await;
         }
@@ -181,14 +184,14 @@ impl LocalMember {
         let wanted = assignment.instance().upgrade.as_ref();
         let Some(upgrading) = self.upgrading.as_mut().filter(|_| wanted.is_some()) else {
             self.upgrading = None;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         };
         match upgrading.poll().await {
             Ok(LocalUpgradePhase::Whole) => {}
-            Ok(_) => return Ok(MemberReconcileOutcome::Waiting),
+            Ok(_) => return Ok(DatabaseMemberReconcileOutcome::Waiting),
             Err(e) => {
                 self.give_up_upgrade(assignment, &e.reason()).await?;
-                return Ok(MemberReconcileOutcome::Done);
+                return Ok(DatabaseMemberReconcileOutcome::Done);
             }
         }
         let place = upgrading.place.clone();
@@ -196,7 +199,7 @@ impl LocalMember {
         self.declare_upgraded(assignment, &place, began).await?;
         // Reread the record, which may have changed meanwhile, and swap in the upgraded data if it is committed.
         self.settle_upgrade().await?;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 
     /// Commits a major upgrade in the catalog. Does nothing if the topology has changed since, so that it no longer matches the
@@ -258,7 +261,7 @@ impl LocalMember {
         };
         let node = &self.host.config.node;
         let topology = &instance.topology;
-        if topology.role_of(node) != Some(TopologyRole::Primary) {
+        if topology.role_of(node) != Some(PrimaryOrStandby::Primary) {
             self.upgrading = None;
             return Ok(self.paths.discard_upgrade()?);
         }

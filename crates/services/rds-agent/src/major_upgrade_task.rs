@@ -6,7 +6,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 use quorate_base::UnixMillis;
-use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
+use quorate_engines::{EngineError, MajorVersionUpgrader, MemberPaths};
 
 /// The phase of a major version upgrade on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub enum LocalUpgradePhase {
 
 /// A major version upgrade in progress on this node. Dropping it cancels the upgrade.
 pub struct MajorUpgradeTask {
-    tool: Arc<dyn UpgradeTool>,
+    tool: Arc<dyn MajorVersionUpgrader>,
     /// The folder in which the data's copy for the new major version is built.
     pub place: MemberPaths,
     /// The timestamp of the upgrade's catalog transaction. It is the same on every retry, because incarnation numbers may derive
@@ -45,7 +45,7 @@ impl MajorUpgradeTask {
     /// Starts an upgrade with its compatibility check.
     #[must_use]
     pub fn begin(
-        tool: Arc<dyn UpgradeTool>,
+        tool: Arc<dyn MajorVersionUpgrader>,
         place: MemberPaths,
         done: Arc<Notify>,
     ) -> MajorUpgradeTask {
@@ -55,7 +55,7 @@ impl MajorUpgradeTask {
     /// The same, once the data has passed a verification.
     pub(crate) fn begin_after(
         verified: impl Future<Output = Result<(), EngineError>> + Send + 'static,
-        tool: Arc<dyn UpgradeTool>,
+        tool: Arc<dyn MajorVersionUpgrader>,
         place: MemberPaths,
         done: Arc<Notify>,
     ) -> MajorUpgradeTask {

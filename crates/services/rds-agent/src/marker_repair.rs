@@ -1,7 +1,7 @@
 //! Keeps the marker file of a member's folder from costing the data that it describes.
 
 use quorate_engines::{MemberMarker, MemberRole};
-use quorate_rds::model::{EventCategory, TopologyRole};
+use quorate_rds::model::{EventCategory, PrimaryOrStandby};
 
 use crate::assignment::MemberAssignment;
 use crate::member_inputs::lineage;
@@ -26,7 +26,7 @@ impl LocalMember {
         let found = self.marker()?;
         if self.engine.is_none() {
             let role = instance.topology.role_of(&self.host.config.node);
-            if instance.topology.resumes && role == Some(TopologyRole::Primary) {
+            if instance.topology.resumes && role == Some(PrimaryOrStandby::Primary) {
                 self.adopt_data(assignment, found)?;
             }
         } else if found.is_some() {

@@ -3,9 +3,9 @@
 use quorate_base::Epoch;
 use quorate_engines::{EngineError, MemberMarker, MemberRole, ScrubOrRebuildRequest};
 use quorate_rds::decide::member::{
-    FollowedPrimaryId, MemberStepInputs, ObservedEngineState, OnDiskDataState,
+    FollowedPrimaryId, MemberDataProvenance, MemberStepInputs, ObservedEngineState,
 };
-use quorate_rds::model::{CopyLifecycleState, Instance, TopologyRole};
+use quorate_rds::model::{Instance, InstanceMemberLifecycle, PrimaryOrStandby};
 
 use crate::assignment::MemberAssignment;
 use crate::engine_traits::engine_of;
@@ -31,8 +31,8 @@ impl LocalMember {
         let Some(role) = topology.role_of(&self.host.config.node) else {
             return Ok(None);
         };
-        let leads = role == TopologyRole::Primary && instance.source.is_none();
-        let is_replica = role == TopologyRole::Primary && instance.source.is_some();
+        let leads = role == PrimaryOrStandby::Primary && instance.source.is_none();
+        let is_replica = role == PrimaryOrStandby::Primary && instance.source.is_some();
         let upstream = assignment.upstream(role).filter(|_| !leads);
         // A read replica has no place in sync to give up, so only its own node knows that it is to be rebuilt.
         let is_rebuilt = is_replica
@@ -46,12 +46,13 @@ impl LocalMember {
             ever_served: topology.serving.is_some(),
             primary_down: topology.primary_down,
             in_sync: topology.in_sync,
-            failed: topology.members[&self.host.config.node].state == CopyLifecycleState::Failed,
+            failed: topology.members[&self.host.config.node].state
+                == InstanceMemberLifecycle::Failed,
             behind: topology.is_behind(&self.host.config.node),
             resumes: topology.resumes,
             upstream,
             copy: if is_rebuilt {
-                OnDiskDataState::Outdated
+                MemberDataProvenance::Outdated
             } else {
                 self.copy(instance)?
             },
@@ -71,25 +72,25 @@ impl LocalMember {
     }
 
     /// The state of this member's data on disk.
-    pub(crate) fn copy(&self, instance: &Instance) -> Result<OnDiskDataState, EngineError> {
+    pub(crate) fn copy(&self, instance: &Instance) -> Result<MemberDataProvenance, EngineError> {
         if !engine_of(&instance.settings.engine_version).holds_data(self)? {
-            return Ok(OnDiskDataState::None);
+            return Ok(MemberDataProvenance::None);
         }
         let Some(marker) = self.marker()? else {
-            return Ok(OnDiskDataState::None);
+            return Ok(MemberDataProvenance::None);
         };
         let members = &instance.topology.members;
         let member = members.get(&self.host.config.node);
         if member.is_none_or(|member| marker.incarnation != member.incarnation.to_string()) {
-            return Ok(OnDiskDataState::Outdated);
+            return Ok(MemberDataProvenance::Outdated);
         }
         let lineage = FollowedPrimaryId {
             resource_id: marker.resource,
             epoch: marker.epoch,
         };
         Ok(match marker.role {
-            MemberRole::Primary => OnDiskDataState::Led(lineage),
-            MemberRole::Standby | MemberRole::Replica => OnDiskDataState::Followed(lineage),
+            MemberRole::Primary => MemberDataProvenance::Led(lineage),
+            MemberRole::Standby | MemberRole::Replica => MemberDataProvenance::Followed(lineage),
         })
     }
 

@@ -8,7 +8,7 @@ use quorate_engines::{
     EngineError, EngineExitKind, MemberMarker, MemberPaths, ScrubOrRebuildRequest,
 };
 use quorate_folders::EncryptedFolder;
-use quorate_mysql::{DivergenceRisk, FollowerSourceSettings};
+use quorate_mysql::{FollowerSourceSettings, ReplicaDivergenceHazard};
 use quorate_postgres::{SlotRecorder, StandbySlotWalRetention};
 use quorate_rds::decide::apply_backlog::ApplyBacklogTracker;
 use quorate_rds::decide::follower_recopy::ReplicationStreamMonitor;
@@ -20,8 +20,8 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
+use crate::agent_context::NodeAgentContext;
 use crate::certificates::MemberCertificateRefresher;
-use crate::dependencies::NodeAgentContext;
 use crate::engine_start::FailedEngineStartTracker;
 use crate::engine_traits::ServerHandle;
 use crate::lease_fencing::forward_lease;
@@ -55,7 +55,7 @@ pub(crate) struct RunningEngine {
     /// The replication source that a MariaDB server was last pointed at.
     pub(crate) follows: Option<FollowerSourceSettings>,
     /// The replication hazards that were reported in events since the engine started.
-    pub(crate) caveats: BTreeSet<DivergenceRisk>,
+    pub(crate) caveats: BTreeSet<ReplicaDivergenceHazard>,
     pub(crate) archiving: Option<LogArchiverTask>,
     pub(crate) summing: Option<ReferenceChecksumTask>,
     /// Saves a PostgreSQL primary's logical replication slots for a failover. The next field retains their WAL on a standby.

@@ -13,10 +13,10 @@ use quorate_engines::{
 };
 use quorate_metrics::MetricSubject;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::model::{Instance, TopologyRole, cluster_named};
+use quorate_rds::model::{Instance, PrimaryOrStandby, cluster_named};
 use quorate_rds::offerings::{InstanceClass, find_class};
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 use crate::disk_reserve_enforcement::disk_of;
 use crate::temp_file_quota::local_storage;
 
@@ -93,7 +93,7 @@ fn dimensions_of(
     let view = host.catalog.view();
     let node = &host.config.node;
     let of_instance = |StoredRecord { id, record, .. }: StoredRecord<Instance>| {
-        let leads = record.topology.role_of(node)? == TopologyRole::Primary;
+        let leads = record.topology.role_of(node)? == PrimaryOrStandby::Primary;
         let subjects = match &record.cluster {
             Some(form) => metric_subjects(
                 &form.instance_on(node)?.id,

@@ -8,13 +8,13 @@ use quorate_base::UnixMillis;
 use quorate_engines::ScrubOrRebuildRequest;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 use crate::scrub::LastCopyScrub;
 
-/// The RPC method. It takes an instance's resource id and a [`CopyMaintenanceOrder`], and returns a [`InstanceCopyStatus`].
+/// The RPC method. It takes an instance's resource id and a [`CopyMaintenanceOrder`], and returns a [`InstanceCopyScrubStatus`].
 pub const COPY_METHOD: &str = "rds.copy";
 
 /// An order that a node carries out before it describes its copy.
@@ -32,7 +32,7 @@ pub enum CopyMaintenanceOrder {
 
 /// The state of a node's copy of an instance.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct InstanceCopyStatus {
+pub struct InstanceCopyScrubStatus {
     /// The node's time.
     pub now: UnixMillis,
     /// Whether the node has a whole data folder.
@@ -68,7 +68,7 @@ async fn answer(
     host: &Arc<NodeAgentContext>,
     id: &str,
     order: CopyMaintenanceOrder,
-) -> Result<InstanceCopyStatus, ReconcileError> {
+) -> Result<InstanceCopyScrubStatus, ReconcileError> {
     let Some(assignment) = MemberAssignment::at(&host.catalog, id)? else {
         return Err(ReconcileError::Host(String::from(
             "there is no such DB instance",
@@ -105,7 +105,7 @@ async fn answer(
     } else {
         None
     };
-    Ok(InstanceCopyStatus {
+    Ok(InstanceCopyScrubStatus {
         now: UnixMillis::now(),
         holds_data,
         runs,

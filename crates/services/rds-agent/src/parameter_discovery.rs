@@ -13,8 +13,8 @@ use quorate_rds::model::{
 };
 use quorate_region::EngineCertificateIssuer;
 
+use crate::agent_context::NodeAgentContext;
 use crate::certificates::pem;
-use crate::dependencies::NodeAgentContext;
 use crate::engine_traits::engine_of;
 
 /// After this long, another node takes over a request to describe an engine's parameters: the first may be gone.

@@ -11,7 +11,7 @@ use quorate_control::StoredRecord;
 use quorate_rds::model::Instance;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 
 /// The RPC method for cancel requests.
 pub const CANCEL_METHOD: &str = "rds.cancel";

@@ -1,14 +1,14 @@
 //! Supervision of a primary.
 
 use quorate_base::UnixMillis;
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::{ParameterApplyResult, SqlServer};
 use quorate_rds::desired_parameters::replica_warnings;
 use quorate_rds::model::{
-    CopyLifecycleState, EngineParameterStatus, EventCategory, Instance, InstanceStatus,
+    EngineParameterStatus, EventCategory, Instance, InstanceMemberLifecycle, InstanceStatus,
     MemberReport, QueuedInstanceOperation, ReportedMemberEngineState, TakeoverReadiness,
 };
-use quorate_rds::proxies::PlannedFailoverOrReboot;
+use quorate_rds::proxies::ProxyDrainCause;
 
 use crate::assignment::MemberAssignment;
 use crate::engine_traits::ServerHandle;
@@ -22,28 +22,28 @@ impl LocalMember {
     pub(crate) async fn supervise_primary(
         &mut self,
         assignment: &MemberAssignment,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let Some(server) = self.engine.as_ref().map(|engine| engine.server.clone()) else {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         };
         self.note_address(assignment, server.address().await)
             .await?;
         let instance = assignment.instance();
         if !instance.topology.is_serving() || self.rebooting {
             self.begin_to_serve(assignment, &server).await?;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if instance.order == Some(QueuedInstanceOperation::Reboot) {
-            if !PlannedFailoverOrReboot::reboot(instance)
+            if !ProxyDrainCause::reboot(instance)
                 .request(&self.host.catalog)
                 .await?
             {
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             self.restart(instance.order.as_ref()).await?;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
-        self.set_state(assignment, CopyLifecycleState::Running, None)
+        self.set_state(assignment, InstanceMemberLifecycle::Running, None)
             .await?;
         if let Some(why) = self.restarts_as {
             self.serve_again(assignment, &server, why).await?;
@@ -54,17 +54,17 @@ impl LocalMember {
             let polling = self.host.lease.polling();
             if polling.is_crowded() && polling.is_alert(|_| true) {
                 self.report_as_primary(assignment);
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             self.become_followable(assignment, &server).await?;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if self.keep_version(assignment).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         self.keep_snapshots(assignment).await?;
         if self.keep_upgrade(assignment, server.clone()).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         server.reconcile_primary(self, assignment).await
     }

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{
-    CatalogError, HeavyWorkKind, HeavyWorkTicket, MemberReconcileOutcome, QUEUED,
+    CatalogError, DatabaseMemberReconcileOutcome, HeavyWorkKind, HeavyWorkTicket, QUEUED,
     ReconcilableMember, Txn,
 };
 use quorate_engines::{EngineError, StopMode};
 use quorate_folders::EncryptionError;
-use quorate_rds::decide::member::{MemberStep, MemberStepInputs, OnDiskDataState, decide_member};
+use quorate_rds::decide::member::{
+    MemberDataProvenance, MemberStep, MemberStepInputs, decide_member,
+};
 use quorate_rds::decide::status_transitions::may_forget_copies;
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
@@ -70,7 +72,7 @@ impl From<EncryptionError> for ReconcileError {
 impl ReconcilableMember for LocalMember {
     type Error = ReconcileError;
 
-    async fn poll(&mut self) -> Result<MemberReconcileOutcome, ReconcileError> {
+    async fn poll(&mut self) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         // Take the member's permit for heavy work, so that an early return from this reconcile pass releases it.
         let mut turn = self.turn.take();
         self.encrypted_folder.unlock().await?;
@@ -98,7 +100,7 @@ impl ReconcilableMember for LocalMember {
         let Some(facts) = self.facts(&assignment)? else {
             if !may_forget_copies(assignment.instance()) {
                 self.kill_engine().await;
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             return self.leave_when_gone().await;
         };
@@ -112,14 +114,14 @@ impl ReconcilableMember for LocalMember {
         let stops_reader = matches!(step, MemberStep::Realign(_))
             && assignment.instance().topology.second.as_ref() == Some(&self.host.config.node);
         if stops_reader && self.awaits_proxies(&assignment).await? {
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         let work = permit_kind(&step, &facts).filter(|_| !self.starts.is_backing_off(&assignment));
         let is_admitted = self.host.turns.admits(&mut turn, work);
         self.turn = turn;
         if !is_admitted {
             self.report_state(ReportedMemberEngineState::Building, &facts, Some(QUEUED));
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         // Log a reconcile step only when it differs from the previous one.
         let is_news = self.last_step.as_ref() != Some(&step);
@@ -129,14 +131,14 @@ impl ReconcilableMember for LocalMember {
         self.last_step = Some(step.clone());
         let progress = self.perform(&assignment, &facts, step).await?;
         // An engine that crashes at each promotion starts well in between.
-        if !facts.leads || !matches!(facts.copy, OnDiskDataState::Followed(_)) {
+        if !facts.leads || !matches!(facts.copy, MemberDataProvenance::Followed(_)) {
             self.setback = None;
         }
         if stops_reader {
             self.release_proxies(&assignment).await?;
         }
         match progress {
-            MemberReconcileOutcome::Steady => Ok(self.pace(&assignment, &facts)),
+            DatabaseMemberReconcileOutcome::Steady => Ok(self.pace(&assignment, &facts)),
             progress => Ok(progress),
         }
     }
@@ -194,7 +196,7 @@ impl LocalMember {
         &self,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> MemberReconcileOutcome {
+    ) -> DatabaseMemberReconcileOutcome {
         let instance = assignment.instance();
         let is_alert = self
             .host
@@ -202,7 +204,7 @@ impl LocalMember {
             .polling()
             .is_alert(|node| instance.topology.members.contains_key(node));
         if is_alert && self.sync.waits_for.is_some() {
-            return MemberReconcileOutcome::Waiting;
+            return DatabaseMemberReconcileOutcome::Waiting;
         }
         let is_protected =
             !assignment.wants_standby() || (facts.in_sync && (!facts.leads || self.sync.is_well));
@@ -220,9 +222,9 @@ impl LocalMember {
             && !facts.is_replica
             && self.data.has_ample_space()
         {
-            MemberReconcileOutcome::Idle
+            DatabaseMemberReconcileOutcome::Idle
         } else {
-            MemberReconcileOutcome::Steady
+            DatabaseMemberReconcileOutcome::Steady
         }
     }
 

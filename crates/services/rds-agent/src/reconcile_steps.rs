@@ -3,14 +3,16 @@
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_disposal::DisposalReason;
 use quorate_engines::{EngineError, MemberRole, ScrubOrRebuildRequest, StopMode};
 use quorate_postgres::UpstreamSettings;
-use quorate_rds::decide::member::{MemberStep, MemberStepInputs, OnDiskDataState, UpstreamPrimary};
+use quorate_rds::decide::member::{
+    MemberDataProvenance, MemberStep, MemberStepInputs, UpstreamPrimary,
+};
 use quorate_rds::decide::status_transitions::may_forget_copies;
 use quorate_rds::model::{
-    CopyLifecycleState, DesiredInstanceState, EventCategory, Instance, MemberReport,
+    DesiredInstanceState, EventCategory, Instance, InstanceMemberLifecycle, MemberReport,
     QueuedInstanceOperation, ReportedMemberEngineState, TakeoverReadiness,
 };
 
@@ -31,13 +33,13 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         step: MemberStep,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         if self.pause_follower(assignment, facts, &step).await? {
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         let is_kept = matches!(
             facts.copy,
-            OnDiskDataState::Led(_) | OnDiskDataState::Followed(_)
+            MemberDataProvenance::Led(_) | MemberDataProvenance::Followed(_)
         );
         let follows = facts.upstream.is_some() && facts.desired == DesiredInstanceState::Running;
         if follows
@@ -45,13 +47,11 @@ impl LocalMember {
             && !facts.behind
             && self.paths.is_asked_for(ScrubOrRebuildRequest::Rebuild)
         {
-            return self
-                .begin_rebuild(assignment)
-                .await
-                .map(|()| MemberReconcileOutcome::Done);
+            self.begin_rebuild(assignment).await?;
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if self.recovers_short(assignment, facts, &step).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         let engine = assignment.engine();
         match step {
@@ -81,7 +81,7 @@ impl LocalMember {
             MemberStep::StartLeader | MemberStep::StartFollower(_)
                 if self.starts.is_backing_off(assignment) =>
             {
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             MemberStep::StartLeader => self.start_primary(assignment, facts).await?,
             MemberStep::StartFollower(upstream) => {
@@ -98,30 +98,41 @@ impl LocalMember {
             MemberStep::Wait(why) => {
                 self.note_stopped(assignment, facts).await?;
                 self.report_state(ReportedMemberEngineState::Down, facts, Some(why));
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             MemberStep::Lost(_) if !facts.failed && !self.is_newest(assignment).await? => {}
             MemberStep::Lost(why) => {
-                self.report_state(ReportedMemberEngineState::Down, facts, Some(why));
-                self.set_state(
-                    assignment,
-                    CopyLifecycleState::Failed,
-                    Some((why, EventCategory::Failure)),
-                )
-                .await?;
-                if facts.in_sync {
-                    self.report_down(assignment, facts).await?;
-                }
-                return Ok(MemberReconcileOutcome::Waiting);
+                self.report_lost(assignment, facts, why).await?;
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             MemberStep::Resume => self.mark(assignment, &facts.own, MemberRole::Primary)?,
             MemberStep::Rebuild => drop(self.begin_incarnation(assignment).await?),
             MemberStep::Found => {
-                self.set_state(assignment, CopyLifecycleState::Building, None)
+                self.set_state(assignment, InstanceMemberLifecycle::Building, None)
                     .await?
             }
         }
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
+    }
+
+    /// Marks this member as failed, because its copy cannot serve.
+    async fn report_lost(
+        &mut self,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+        why: &'static str,
+    ) -> Result<(), ReconcileError> {
+        self.report_state(ReportedMemberEngineState::Down, facts, Some(why));
+        self.set_state(
+            assignment,
+            InstanceMemberLifecycle::Failed,
+            Some((why, EventCategory::Failure)),
+        )
+        .await?;
+        if facts.in_sync {
+            self.report_down(assignment, facts).await?;
+        }
+        Ok(())
     }
 
     /// Whether a quorum read confirms this topology. On a node that has just started, the data on disk may be newer than its
@@ -135,21 +146,21 @@ impl LocalMember {
     /// Removes this member's data once a quorum read confirms that no instance's record lists the member.
     pub(crate) async fn leave_when_gone(
         &mut self,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let instances = self.host.catalog.list::<Instance>().await?;
         let node = &self.host.config.node;
         let wanted = instances.iter().any(|i| {
             i.record.resource_id == self.resource_id && i.record.topology.members.contains_key(node)
         });
         if wanted {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         self.kill_engine().await;
         let mut instances = instances.iter().map(|stored| &stored.record);
         let instance = instances.find(|i| i.resource_id == self.resource_id);
         if instance.is_some_and(|instance| !may_forget_copies(instance)) {
             // Keep this former member's data until the standby that replaces it is fully built.
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         tracing::info!(resource = %self.resource_id, "this copy is no longer needed: it is retired");
         self.fresh = None;
@@ -159,7 +170,7 @@ impl LocalMember {
         self.host
             .lease
             .observe(&MemberReport::key(&self.resource_id), None);
-        Ok(MemberReconcileOutcome::Gone)
+        Ok(DatabaseMemberReconcileOutcome::Gone)
     }
 
     async fn stop_engine(
@@ -190,7 +201,7 @@ impl LocalMember {
         facts: &MemberStepInputs,
     ) -> Result<(), ReconcileError> {
         if facts.desired == DesiredInstanceState::Stopped && self.engine.is_none() {
-            self.set_state(assignment, CopyLifecycleState::Stopped, None)
+            self.set_state(assignment, InstanceMemberLifecycle::Stopped, None)
                 .await?;
         }
         Ok(())
@@ -218,7 +229,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.fresh = None;
         if self
             .backup()?
@@ -229,7 +240,7 @@ impl LocalMember {
         self.kill_engine().await;
         if facts.desired != DesiredInstanceState::Deleted {
             self.paths.remove_data(&self.replaced_at_creation())?;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         self.paths.remove_all(&DisposalReason::UserAsked)?;
         let deleted = self.host.retired().delete_all_of(&self.owner());
@@ -243,7 +254,7 @@ impl LocalMember {
         self.host
             .lease
             .observe(&MemberReport::key(&self.resource_id), None);
-        Ok(MemberReconcileOutcome::Gone)
+        Ok(DatabaseMemberReconcileOutcome::Gone)
     }
 
     async fn initialize(
@@ -252,7 +263,7 @@ impl LocalMember {
         facts: &MemberStepInputs,
     ) -> Result<(), ReconcileError> {
         self.report_state(ReportedMemberEngineState::Building, facts, None);
-        self.set_state(assignment, CopyLifecycleState::Building, None)
+        self.set_state(assignment, InstanceMemberLifecycle::Building, None)
             .await?;
         self.prepare_folder()?;
         self.paths.remove_data(&self.replaced_at_creation())?;
@@ -278,7 +289,7 @@ impl LocalMember {
             && own.is_some_and(|it| {
                 matches!(
                     it.state,
-                    CopyLifecycleState::Running | CopyLifecycleState::Failed
+                    InstanceMemberLifecycle::Running | InstanceMemberLifecycle::Failed
                 )
             })
         {
@@ -312,7 +323,7 @@ impl LocalMember {
             streaming: false,
             ..self.report.clone()
         });
-        self.set_state(assignment, CopyLifecycleState::Building, None)
+        self.set_state(assignment, InstanceMemberLifecycle::Building, None)
             .await
     }
 
@@ -381,7 +392,7 @@ impl LocalMember {
         };
         self.start_engine(assignment, Some(upstream), None, false)
             .await?;
-        let state = CopyLifecycleState::Running;
+        let state = InstanceMemberLifecycle::Running;
         self.set_state(assignment, state, None).await
     }
 
@@ -447,7 +458,7 @@ impl LocalMember {
     pub(crate) async fn set_state(
         &self,
         assignment: &MemberAssignment,
-        state: CopyLifecycleState,
+        state: InstanceMemberLifecycle,
         event: Option<(&str, EventCategory)>,
     ) -> Result<(), ReconcileError> {
         let node = self.host.config.node.clone();

@@ -8,14 +8,14 @@ use tokio::task::JoinHandle;
 use quorate_archive::{Archive, ArchiveError};
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{CatalogError, Txn, retry};
-use quorate_engines::{EngineError, TableChecksumCursor, TableChecksumPass};
+use quorate_engines::{EngineError, RestoreCheckChecksums, TableChecksumCursor};
 use quorate_rds::model::{
     InstanceContinuousBackup, ReferenceChecksumOutcome, ReferenceChecksums,
     TrialRestoreChecksumRequest, resource_id,
 };
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::engine_traits::ServerHandle;
 use crate::member_state::LocalMember;
 
@@ -119,7 +119,7 @@ async fn take(
 pub(crate) async fn fetch(
     archive: &Archive,
     object: &str,
-) -> Result<TableChecksumPass, ReferenceChecksumError> {
+) -> Result<RestoreCheckChecksums, ReferenceChecksumError> {
     let bytes = archive.fetch_bytes(&object.parse()?).await?;
     Ok(serde_json::from_slice(&bytes)?)
 }

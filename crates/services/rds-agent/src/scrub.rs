@@ -16,15 +16,15 @@ use quorate_engines::{
     EngineError, MemberRole, ScrubOrRebuildRequest, blocking, durable_files, millis,
 };
 use quorate_integrity::{
-    ExtentCheckDepth, FirstBadPage, PageDamageKind, PageScrubPass, ScrubReport,
+    CheckpointLossCheckDepth, FirstBadPage, PageDamageKind, PageScrubPass, ScrubReport,
 };
-use quorate_rds::model::{EventCategory, TopologyRole, reported_name};
+use quorate_rds::model::{EventCategory, PrimaryOrStandby, reported_name};
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
-use crate::operator_copy_commands::{COPY_METHOD, CopyMaintenanceOrder, InstanceCopyStatus};
+use crate::operator_copy_commands::{COPY_METHOD, CopyMaintenanceOrder, InstanceCopyScrubStatus};
 use crate::reconcile_loop::ReconcileError;
 
 const VERIFY_METHOD: &str = "rds.verify-copy";
@@ -115,16 +115,16 @@ pub(crate) fn points_to_damage(error: &impl std::fmt::Display) -> bool {
 }
 
 /// A node's warning about a damaged copy, which ends with its engine.
-struct DamagedCopyWarning<'a>(&'a LocalMember);
+struct DamageWarningGuard<'a>(&'a LocalMember);
 
-impl DamagedCopyWarning<'_> {
+impl DamageWarningGuard<'_> {
     fn set(&self, sentence: Option<String>) {
         let subject = format!("damage of {}", self.0.resource_id);
         self.0.host.lease.warn(&subject, sentence);
     }
 }
 
-impl Drop for DamagedCopyWarning<'_> {
+impl Drop for DamageWarningGuard<'_> {
     fn drop(&mut self) {
         self.set(None);
     }
@@ -133,7 +133,7 @@ impl Drop for DamagedCopyWarning<'_> {
 impl LocalMember {
     /// Scrubs the data whenever that is due or asked for, until the future is dropped.
     pub(crate) async fn keep_scrubbing(&self) {
-        let (started, warning) = (Instant::now(), DamagedCopyWarning(self));
+        let (started, warning) = (Instant::now(), DamageWarningGuard(self));
         let (mut last, mut retry_at) = (self.last_scrub(), Instant::now());
         loop {
             let round = async {
@@ -262,7 +262,7 @@ impl LocalMember {
             return Ok(Some(bad));
         }
         let lost = self
-            .first_lost_file(&self.assignment()?, ExtentCheckDepth::Lengths)
+            .first_lost_file(&self.assignment()?, CheckpointLossCheckDepth::Lengths)
             .await;
         if lost.is_some() {
             self.paths
@@ -308,14 +308,14 @@ impl LocalMember {
     pub(crate) fn other_copy(&self, assignment: &MemberAssignment) -> Option<(NodeId, String)> {
         let own = &assignment.instance().topology;
         let (node, id) = match (own.role_of(&self.host.config.node)?, &assignment.source) {
-            (TopologyRole::Standby, _) => (
+            (PrimaryOrStandby::Standby, _) => (
                 own.primary.as_ref().filter(|_| own.is_serving())?,
                 &self.resource_id,
             ),
-            (TopologyRole::Primary, None) => {
+            (PrimaryOrStandby::Primary, None) => {
                 (own.standby().filter(|_| own.in_sync)?.0, &self.resource_id)
             }
-            (TopologyRole::Primary, Some(source)) => {
+            (PrimaryOrStandby::Primary, Some(source)) => {
                 (source.topology.primary.as_ref()?, &source.resource_id)
             }
         };
@@ -405,8 +405,12 @@ impl LocalMember {
     fn ask_for_scrub(&self, node: NodeId, id: String) {
         let (host, question) = (self.host.clone(), (id, CopyMaintenanceOrder::Scrub));
         tokio::spawn(async move {
-            let answer =
-                host.call::<_, InstanceCopyStatus>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
+            let answer = host.call::<_, InstanceCopyScrubStatus>(
+                &node,
+                COPY_METHOD,
+                &question,
+                CALL_TIMEOUT,
+            );
             if let Err(error) = answer.await {
                 tracing::warn!(%error, "a copy that may be damaged waits for its routine scrub");
             }
@@ -421,10 +425,10 @@ impl LocalMember {
         let node = &self.host.config.node;
         assignment
             .change(&self.host, None, |instance| {
-                if instance.topology.role_of(node) == Some(TopologyRole::Standby) {
+                if instance.topology.role_of(node) == Some(PrimaryOrStandby::Standby) {
                     instance
                         .topology
-                        .fall_behind(node, quorate_rds::model::LostCommitsEvidence::Log);
+                        .fall_behind(node, quorate_rds::model::CopyDataLossEvidence::Log);
                 }
             })
             .await

@@ -15,14 +15,14 @@ use quorate_rds::model::{
     EventCategory, HostEngineList, InstanceContinuousBackup, Snapshot, SnapshotObject,
     SnapshotStatus, resource_id,
 };
-use quorate_rds::snapshot_pack_transfer::SnapshotPackStorageError;
+use quorate_rds::snapshot_pack_storage::SnapshotPackStorageError;
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 use crate::scrub::is_intact;
 use crate::snapshot_attempt::{
-    SnapshotAttempt, SnapshotAttemptInputs, SnapshotFormat, UploadedSnapshot,
+    SnapshotAttemptInputs, SnapshotObjectLayout, SnapshotUploadContext, UploadedSnapshot,
 };
 
 /// The number of failed attempts after which a DB snapshot counts as failed.
@@ -175,14 +175,14 @@ impl LocalMember {
         let earlier = self
             .newest_in_packs()?
             .filter(|earlier| !is_suspect && earlier.complete_at >= suspect_since);
-        let attempt = SnapshotAttempt {
+        let attempt = SnapshotUploadContext {
             place: image,
             archive,
             stem: format!("{}/{}", snapshot.folder(), resource_id("data")),
             format: if in_packs {
-                SnapshotFormat::Packs { earlier }
+                SnapshotObjectLayout::Packs { earlier }
             } else {
-                SnapshotFormat::OneObject
+                SnapshotObjectLayout::OneObject
             },
             verifies_shared: !snapshot.automated,
             log_from,

@@ -6,10 +6,10 @@ use async_trait::async_trait;
 use quorate_archive::Archive;
 use quorate_base::UnixMillis;
 use quorate_engines::{MemberPaths, data_tarball};
-use quorate_mysql::CopyClientStallReason;
+use quorate_mysql::ClientWaitDuringCopyReason;
 use quorate_rds::model::{ArchivedLogOffset, ArchivedLogPosition, Snapshot, SnapshotObject};
-use quorate_rds::snapshot_pack_transfer;
-use quorate_rds::snapshot_pack_transfer::SnapshotPacker;
+use quorate_rds::snapshot_pack_storage;
+use quorate_rds::snapshot_pack_storage::SnapshotChunkPacker;
 use tokio::task::spawn_blocking;
 
 use crate::snapshot::SnapshotError;
@@ -23,7 +23,7 @@ pub(crate) trait SnapshotCopyMethod: Send {
     /// Copies the database's data into the archive, as one snapshot attempt.
     async fn take(
         self: Box<Self>,
-        attempt: &SnapshotAttempt,
+        attempt: &SnapshotUploadContext,
     ) -> Result<UploadedSnapshot, SnapshotError>;
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct SnapshotAttemptInputs<'a> {
 }
 
 /// A snapshot's storage format in the archive.
-pub(crate) enum SnapshotFormat {
+pub(crate) enum SnapshotObjectLayout {
     /// Format 1, a single tarball. It is used while some node of the region reads no later format.
     OneObject,
     /// Snapshot format 2 or 3: file chunks in archive objects (packs). The new snapshot may share packs with the snapshot
@@ -50,12 +50,12 @@ pub(crate) enum SnapshotFormat {
 }
 
 /// A snapshot attempt's working folder and its destination in the archive.
-pub(crate) struct SnapshotAttempt {
+pub(crate) struct SnapshotUploadContext {
     pub(crate) place: MemberPaths,
     pub(crate) archive: Archive,
     /// The prefix of the names of this snapshot attempt's objects in the archive.
     pub(crate) stem: String,
-    pub(crate) format: SnapshotFormat,
+    pub(crate) format: SnapshotObjectLayout,
     /// Whether packs are read before they are shared. A trial restore does that for automated snapshots.
     pub(crate) verifies_shared: bool,
     pub(crate) log_from: Option<ArchivedLogOffset>,
@@ -65,20 +65,20 @@ pub(crate) struct SnapshotAttempt {
 pub(crate) struct UploadedSnapshot {
     pub(crate) object: SnapshotObject,
     /// Why clients had to wait for the snapshot, if the wait was long.
-    pub(crate) wait: Option<CopyClientStallReason>,
+    pub(crate) wait: Option<ClientWaitDuringCopyReason>,
 }
 
-impl SnapshotAttempt {
+impl SnapshotUploadContext {
     /// Uploads the data that was just copied into the attempt's working folder.
     pub(crate) async fn store_folder(&self) -> Result<SnapshotObject, SnapshotError> {
         let data = self.place.data();
         let complete_at = UnixMillis::now();
-        if let SnapshotFormat::OneObject = self.format {
+        if let SnapshotObjectLayout::OneObject = self.format {
             let file = self.place.root().join(PACKED);
             let data_bytes = spawn_blocking(move || data_tarball::pack(&data, &file)).await??;
             return self.store_file(data_bytes, complete_at).await;
         }
-        let fill = move |packer: &mut SnapshotPacker| packer.add_tree(&data);
+        let fill = move |packer: &mut SnapshotChunkPacker| packer.add_tree(&data);
         self.store_packs(async { Ok(complete_at) }, fill).await
     }
 
@@ -103,14 +103,14 @@ impl SnapshotAttempt {
     pub(crate) async fn store_packs(
         &self,
         copied: impl Future<Output = Result<UnixMillis, SnapshotError>>,
-        fill: impl FnOnce(&mut SnapshotPacker) -> io::Result<()> + Send + 'static,
+        fill: impl FnOnce(&mut SnapshotChunkPacker) -> io::Result<()> + Send + 'static,
     ) -> Result<SnapshotObject, SnapshotError> {
         let earlier = match &self.format {
-            SnapshotFormat::Packs { earlier } => earlier.as_ref(),
-            SnapshotFormat::OneObject => None,
+            SnapshotObjectLayout::Packs { earlier } => earlier.as_ref(),
+            SnapshotObjectLayout::OneObject => None,
         };
         let stored = async {
-            Ok(snapshot_pack_transfer::store_packs(
+            Ok(snapshot_pack_storage::store_packs(
                 &self.archive,
                 &self.stem,
                 earlier.map(|it| (it, self.verifies_shared)),
@@ -121,7 +121,7 @@ impl SnapshotAttempt {
         // Poll the data copy first: if it fails, its error is more informative than that of the upload that it has cut short.
         let (complete_at, manifest) = tokio::try_join!(biased; copied, stored)?;
         let name =
-            snapshot_pack_transfer::store_manifest(&self.archive, &self.stem, &manifest).await?;
+            snapshot_pack_storage::store_manifest(&self.archive, &self.stem, &manifest).await?;
         Ok(SnapshotObject {
             name: name.to_string(),
             size_bytes: manifest.packs().iter().map(|pack| pack.bytes).sum(),

@@ -7,10 +7,10 @@ use tokio::task::spawn_blocking;
 use quorate_archive::{Archive, ObjectName};
 use quorate_engines::{EngineError, MemberPaths, data_tarball};
 use quorate_rds::model::{InstanceRestoreSource, Snapshot, SnapshotObject};
-use quorate_rds::snapshot_pack_transfer;
+use quorate_rds::snapshot_pack_storage;
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
@@ -112,7 +112,7 @@ impl NodeAgentContext {
         let account = self.account.clone();
         if object.is_manifest() {
             account.make_private_dir(&data)?;
-            let is_unprepared = snapshot_pack_transfer::unpack(&archive, object, &data).await?;
+            let is_unprepared = snapshot_pack_storage::unpack(&archive, object, &data).await?;
             self.chown_and_sync(place).await?;
             return Ok(is_unprepared);
         }

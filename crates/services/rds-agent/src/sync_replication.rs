@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use quorate_control::{NodeRecord, refuses};
 use quorate_engines::EngineError;
 use quorate_rds::decide::sync_replication::{
-    SyncReplicationInputs, SyncReplicationStep, decide_sync,
+    ObservedSyncReplicationState, PrimaryAgentSyncStep, decide_sync,
 };
 use quorate_rds::model::{InstanceTopology, QueuedInstanceOperation};
 
@@ -106,7 +106,7 @@ impl LocalMember {
         self.sync.record_progress(seen, now);
         // The engine may still wait for a replaced standby. That says nothing about whether the new standby is in sync.
         let waits_for_another = self.sync.waits_for.is_some() && self.sync.waits_for != standby;
-        let facts = SyncReplicationInputs {
+        let facts = ObservedSyncReplicationState {
             in_sync: topology.in_sync,
             declared: self.sync.declared,
             waits: self.sync.waits_for.is_some(),
@@ -120,24 +120,24 @@ impl LocalMember {
             lost: waits_for_another || self.is_standby_lost(topology, seen, now).await?,
         };
         let step = decide_sync(facts);
-        if step == SyncReplicationStep::Keep {
+        if step == PrimaryAgentSyncStep::Keep {
             return Ok(false);
         }
         tracing::info!(instance = %assignment.id(), ?step, "standby");
         match (step, standby) {
-            (SyncReplicationStep::StartWaiting, Some(standby)) => {
+            (PrimaryAgentSyncStep::StartWaiting, Some(standby)) => {
                 self.start_waiting(standby, topology.in_sync).await?;
             }
-            (SyncReplicationStep::DeclareInSync, _) => {
+            (PrimaryAgentSyncStep::DeclareInSync, _) => {
                 self.sync.declared = true;
                 self.declare(assignment, true).await?;
             }
-            (SyncReplicationStep::DeclareNotInSync, _) => {
+            (PrimaryAgentSyncStep::DeclareNotInSync, _) => {
                 self.declare(assignment, false).await?;
                 self.sync.declared = false;
             }
-            (SyncReplicationStep::StopWaiting, _) => self.stop_waiting().await?,
-            (SyncReplicationStep::StartWaiting | SyncReplicationStep::Keep, _) => {}
+            (PrimaryAgentSyncStep::StopWaiting, _) => self.stop_waiting().await?,
+            (PrimaryAgentSyncStep::StartWaiting | PrimaryAgentSyncStep::Keep, _) => {}
         }
         Ok(true)
     }

@@ -19,8 +19,8 @@ use quorate_rds::events::instance_event;
 use quorate_rds::model::{Event, EventCategory};
 use quorate_rds::offerings::InstanceClass;
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::disk_reserve_enforcement::disk_of;
 use crate::storage_usage::time_to_fill;
 

@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, HeavyWorkKind, StoredRecord, Txn, key_of, retry};
-use quorate_engines::{ChecksumComparison, EngineError, MemberPaths, TableChecksumPass};
+use quorate_engines::{ChecksumComparison, EngineError, MemberPaths, RestoreCheckChecksums};
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
     EventCategory, InstanceContinuousBackup, InstanceRestoreSource, PassedTrialRestore,
     ReferenceChecksumOutcome, ReferenceChecksums, SuspectLogFinding, TrialRestore,
 };
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 use crate::reference_checksums;
@@ -108,7 +108,7 @@ async fn try_restore(
     }
     let tried = async {
         member.prepare_folder()?;
-        let mut sums = TableChecksumPass::default();
+        let mut sums = RestoreCheckChecksums::default();
         if let (Some(taken), Some(archive)) = (taken, &host.archive) {
             let fetched = reference_checksums::fetch(archive, &taken.object).await;
             sums = fetched.map_err(|e| ReconcileError::Host(e.to_string()))?;

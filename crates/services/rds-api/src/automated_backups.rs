@@ -8,7 +8,7 @@ use quorate_control::{DecodedTableCache, StoredRecord, Txn, retry};
 use quorate_rds::cross_region::arn_in;
 use quorate_rds::decide::backup::{automated_of, choose_restore, restorable_to};
 use quorate_rds::model::{
-    InstanceContinuousBackup, InstanceRestoreSource, InstanceSettings, RetainedBackupSource,
+    DeletedInstanceWithBackups, InstanceContinuousBackup, InstanceRestoreSource, InstanceSettings,
     Snapshot, SourceRegionContact, cluster_named,
 };
 use quorate_rds::offerings::major_of;
@@ -133,7 +133,7 @@ fn sources(
     });
     let mut all: Vec<BackedUpInstance> = instances.collect();
     for log in backups.logs.iter() {
-        let Some(RetainedBackupSource {
+        let Some(DeletedInstanceWithBackups {
             instance,
             created_at,
             settings,

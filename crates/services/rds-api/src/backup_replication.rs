@@ -3,8 +3,8 @@
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::cross_region::for_this_region;
 use quorate_rds::model::{
-    CrossRegionInstanceSource, CrossRegionReplicationPurpose, InstanceContinuousBackup,
-    RetainedBackupSource, SourceRegionContact,
+    CrossRegionInstanceSource, DeletedInstanceWithBackups, InstanceContinuousBackup,
+    ReplicaOrBackupReplication, SourceRegionContact,
 };
 
 use crate::automated_backups::describe_one;
@@ -34,7 +34,7 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> HandlerResult {
         ));
     }
     let (following, _) = source(context)?
-        .follow(context, CrossRegionReplicationPurpose::Backups(days))
+        .follow(context, ReplicaOrBackupReplication::Backups(days))
         .await?;
     let source = &following.source;
     let id = &following.source.resource_id;
@@ -48,7 +48,7 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> HandlerResult {
     settings.backup_retention_days = days;
     settings.recorded.key = cross_region_sources::key(context, settings.storage_encrypted)?;
     settings.recorded.backup_tags = context.tags()?;
-    let retained = Some(RetainedBackupSource {
+    let retained = Some(DeletedInstanceWithBackups {
         instance: following.name.clone(),
         created_at: source.created_at,
         settings,
@@ -93,7 +93,7 @@ pub(crate) async fn start(context: &RequestContext<'_>) -> HandlerResult {
 pub(crate) async fn stop(context: &RequestContext<'_>) -> HandlerResult {
     let far = source(context)?;
     let is_meant = |StoredRecord { record, .. }: &StoredRecord<CrossRegionInstanceSource>| {
-        record.purpose != CrossRegionReplicationPurpose::Replica
+        record.purpose != ReplicaOrBackupReplication::Replica
             && record.contact != SourceRegionContact::Ended
             && record.region == far.region
             && record.name == far.id

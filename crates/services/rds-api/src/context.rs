@@ -4,12 +4,12 @@ use quorate_base::{AccountId, Arn, Revision};
 use quorate_control::{Catalog, EndpointAddress, Record, StoredRecord, Txn, retry};
 use quorate_rds::events::RegionAccount;
 use quorate_rds::model::{Tag, id_of_cluster};
+use quorate_wire::parameter_tables::{QueryActionParams, RequestParameterTable};
 use quorate_wire::query::QueryParams;
-use quorate_wire::request_parameters::{QueryActionParams, RequestParameterTable};
 use quorate_wire::tags::read_tags;
 
 use crate::region_dependencies::RdsRegion;
-use crate::request_params::{INSTANCES, MULTI_AZ_CLUSTERS};
+use crate::request_param_tables::{INSTANCES, MULTI_AZ_CLUSTERS};
 use crate::{RdsError, Result};
 
 /// The context of one RDS API request: its region, its caller and its parameters.

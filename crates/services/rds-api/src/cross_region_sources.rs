@@ -5,10 +5,10 @@ use serde::de::DeserializeOwned;
 use quorate_base::{Arn, RegionName};
 use quorate_control::CatalogError;
 use quorate_kms::KeyUseError;
-use quorate_neighbours::{NeighbourError, NeighbourRegion};
+use quorate_neighbours::{CrossRegionCallError, NeighbourRegion};
 use quorate_rds::cross_region::{CrossRegionLookupRequest, FIND, RemoteInstance};
 use quorate_rds::model::{
-    CrossRegionInstanceSource, CrossRegionReplicationPurpose, InstanceStatus, SourceRegionContact,
+    CrossRegionInstanceSource, InstanceStatus, ReplicaOrBackupReplication, SourceRegionContact,
 };
 
 use crate::{RdsError, RequestContext, Result};
@@ -48,7 +48,7 @@ impl CrossRegionResource {
             .ask(FIND, &kind(self.id.clone()))
             .await
             .map_err(|error| {
-                if let NeighbourError::Failed(why) = &error
+                if let CrossRegionCallError::Failed(why) = &error
                     && KeyUseError::is_lock(why)
                 {
                     return RdsError::KeyNotAccessible(why.clone());
@@ -69,7 +69,7 @@ impl CrossRegionResource {
     pub(crate) async fn follow(
         self,
         context: &RequestContext<'_>,
-        purpose: CrossRegionReplicationPurpose,
+        purpose: ReplicaOrBackupReplication,
     ) -> Result<(CrossRegionInstanceSource, usize)> {
         let found = self
             .find(context, CrossRegionLookupRequest::Instance)

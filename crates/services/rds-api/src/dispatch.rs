@@ -7,8 +7,10 @@ use super::blue_green;
 use super::global;
 use crate::clusters::snapshot::{self as cluster_snapshot, describe_attributes, modify_attribute};
 use crate::clusters::{cluster, endpoint, member, multi_az, restore};
-use crate::request_params::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, OTHERS};
-use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
+use crate::request_param_tables::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, OTHERS};
+use crate::roles_and_activity_streams::{
+    IamRoleOwnerKind, add_role, remove_role, start_stream, stop_stream,
+};
 use crate::{
     HandlerResult, RdsError, RequestContext, Result, automated_backups, backup_replication,
     certificate, engines, event, event_subscription, http_endpoint, instance, log_file,
@@ -34,22 +36,14 @@ pub(crate) async fn dispatch(action: &str, context: &RequestContext<'_>) -> Hand
         "PromoteReadReplica" => instance::promote(context).await,
         "DeleteDBInstance" => instance::delete(context).await,
 
-        "AddRoleToDBInstance" => {
-            roles_and_activity_streams::add_role(context, IamRoleOwnerKind::Instance).await
-        }
-        "AddRoleToDBCluster" => {
-            roles_and_activity_streams::add_role(context, IamRoleOwnerKind::Cluster).await
-        }
-        "RemoveRoleFromDBInstance" => {
-            roles_and_activity_streams::remove_role(context, IamRoleOwnerKind::Instance).await
-        }
-        "RemoveRoleFromDBCluster" => {
-            roles_and_activity_streams::remove_role(context, IamRoleOwnerKind::Cluster).await
-        }
+        "AddRoleToDBInstance" => add_role(context, IamRoleOwnerKind::Instance).await,
+        "AddRoleToDBCluster" => add_role(context, IamRoleOwnerKind::Cluster).await,
+        "RemoveRoleFromDBInstance" => remove_role(context, IamRoleOwnerKind::Instance).await,
+        "RemoveRoleFromDBCluster" => remove_role(context, IamRoleOwnerKind::Cluster).await,
         "EnableHttpEndpoint" => http_endpoint::switch(context, true).await,
         "DisableHttpEndpoint" => http_endpoint::switch(context, false).await,
-        "StartActivityStream" => roles_and_activity_streams::start_stream(context).await,
-        "StopActivityStream" => roles_and_activity_streams::stop_stream(context).await,
+        "StartActivityStream" => start_stream(context).await,
+        "StopActivityStream" => stop_stream(context).await,
         action if action.contains("DBProx") => on_proxy(action, context).await,
         action if action.contains("Cluster") => on_cluster(action, context).await,
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use http::StatusCode;
 use quorate_base::RegionName;
 use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission};
+use quorate_wire::parameter_tables::QueryActionParams;
 use quorate_wire::query_service::{QueryCall, QueryDispatcher, QueryServiceSpec};
-use quorate_wire::request_parameters::QueryActionParams;
 use quorate_wire::service::AwsService;
 
 use crate::dispatch::dispatch;

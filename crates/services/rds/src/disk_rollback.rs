@@ -2,7 +2,7 @@
 
 use quorate_backup::end_chain;
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{CatalogError, CatalogWorkingCopy, DiskRollback, StoredRecord};
+use quorate_control::{CatalogError, CatalogRewriteDraft, DiskRollback, StoredRecord};
 
 use crate::events::{RegionAccount, instance_event};
 use crate::model::{EventCategory, Instance, InstanceContinuousBackup};
@@ -14,7 +14,7 @@ use crate::recovery::replace;
 /// # Errors
 /// When a record cannot be read.
 pub fn note_rollback(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     owner: &RegionAccount,
     node: &NodeId,
     rollback: DiskRollback,
@@ -51,7 +51,7 @@ pub fn note_rollback(
 /// # Errors
 /// When a record cannot be read.
 pub fn continue_from(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     owner: &RegionAccount,
     stored: &StoredRecord<Instance>,
     node: &NodeId,

@@ -1,8 +1,8 @@
 //! The endpoints, engine ports and security groups of instances, clusters and proxies.
 
 use quorate_control::{
-    CatalogError, EndpointAddress, EndpointAddressRemapping, EndpointOwningService,
-    EndpointWithServingNodes, ResourceNetworkExposure, StoredRecord, Txn, View, key_of,
+    CatalogError, EndpointAddress, EndpointAddressRemapping, EndpointWithServingNodes,
+    ResourceNetworkExposure, ServiceEndpointSource, StoredRecord, Txn, View, key_of,
     readdress_table,
 };
 
@@ -13,7 +13,7 @@ use crate::proxies::Proxy;
 /// Describes RDS's and Aurora's resources to the region's network.
 pub struct RdsEndpointSource;
 
-impl EndpointOwningService for RdsEndpointSource {
+impl ServiceEndpointSource for RdsEndpointSource {
     fn keys(&self) -> Vec<String> {
         vec![
             key_of::<Instance>(""),

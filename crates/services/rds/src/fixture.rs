@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{AccountId, Epoch, UnixMillis};
-use quorate_control::{Catalog, NodeRoster, NodeSessionStatus, NodeSessions, NodeStatusReports};
+use quorate_control::{Catalog, EngineReportsByKey, NodeRoster, NodeSessionStatus, NodeSessions};
 
 use crate::clusters::fixture::node;
 use crate::controller::{ControllerConfig, ControllerInputs};
 use crate::decide::storage::StorageAutoscalingTiming;
 use crate::events::RegionAccount;
 use crate::model::{
-    CopyLifecycleState, HostEngineList, InstalledEngineVersion, Instance, InstanceMember,
+    HostEngineList, InstalledEngineVersion, Instance, InstanceMember, InstanceMemberLifecycle,
     InstanceStatus,
 };
 
@@ -49,7 +49,7 @@ pub fn make_available(instance: &mut Instance) {
     for zone in zones.chars() {
         let member = InstanceMember {
             behind: None,
-            state: CopyLifecycleState::Running,
+            state: InstanceMemberLifecycle::Running,
             address: None,
             incarnation: 0,
             since: UnixMillis(0),
@@ -66,7 +66,7 @@ pub fn live_session(zone: char) -> NodeSessionStatus {
         alive: true,
         ended_ms: None,
         silent_ms: Some(0),
-        observed: NodeStatusReports::default(),
+        observed: EngineReportsByKey::default(),
     }
 }
 

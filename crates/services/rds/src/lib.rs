@@ -22,7 +22,7 @@ pub mod offerings;
 pub mod proxies;
 pub mod recovery;
 mod request_field_mapping;
-pub mod snapshot_pack_transfer;
+pub mod snapshot_pack_storage;
 #[cfg(test)]
 mod test_region;
 pub mod withheld_parameters;

@@ -10,7 +10,7 @@ use crate::offerings::{EngineProgram, find_class};
 
 /// A DB instance that has Performance Insights or exports logs, under its user-visible names.
 #[derive(Debug, Clone, PartialEq)]
-pub struct InstanceMonitoringTarget {
+pub struct InsightsOrLogExportInstance {
     /// The instance's `DBInstanceIdentifier`.
     pub name: String,
     /// The instance's `DbiResourceId`.
@@ -72,14 +72,14 @@ fn logs(settings: &[&StoredOptions]) -> Vec<(&'static str, EngineLogKind)> {
         .collect()
 }
 
-impl InstanceMonitoringTarget {
+impl InsightsOrLogExportInstance {
     /// Lists all monitored DB instances of a region.
-    pub fn all(view: &View) -> Result<Vec<InstanceMonitoringTarget>, CatalogError> {
+    pub fn all(view: &View) -> Result<Vec<InsightsOrLogExportInstance>, CatalogError> {
         let mut all = Vec::from_iter(
             view.table::<Instance>()?
                 .iter()
                 .filter(|it| is_monitored(&it.record.settings.recorded))
-                .flat_map(InstanceMonitoringTarget::of_instance),
+                .flat_map(InsightsOrLogExportInstance::of_instance),
         );
         for StoredRecord { id, record, .. } in view.table::<Cluster>()?.iter() {
             let shared = &record.settings.recorded;
@@ -87,7 +87,7 @@ impl InstanceMonitoringTarget {
                 .members
                 .iter()
                 .filter(|(_, member)| is_monitored(shared) || is_monitored(&member.recorded));
-            all.extend(members.map(|(name, member)| InstanceMonitoringTarget {
+            all.extend(members.map(|(name, member)| InsightsOrLogExportInstance {
                 name: name.clone(),
                 resource_id: member.resource_id.clone(),
                 cluster: Some(id.clone()),
@@ -107,10 +107,10 @@ impl InstanceMonitoringTarget {
 
     fn of_instance(
         StoredRecord { id, record, .. }: &StoredRecord<Instance>,
-    ) -> Vec<InstanceMonitoringTarget> {
+    ) -> Vec<InsightsOrLogExportInstance> {
         let nodes = || record.topology.members.keys();
         let primary = &record.topology.primary;
-        let own = InstanceMonitoringTarget {
+        let own = InsightsOrLogExportInstance {
             name: id.clone(),
             resource_id: record.resource_id.clone(),
             cluster: cluster_named(id).map(str::to_owned),
@@ -132,7 +132,7 @@ impl InstanceMonitoringTarget {
         };
         form.instances
             .iter()
-            .map(|(zone, it)| InstanceMonitoringTarget {
+            .map(|(zone, it)| InsightsOrLogExportInstance {
                 name: it.id.clone(),
                 resource_id: it.resource_id.clone(),
                 node: nodes().find(|node| node.zone() == *zone).cloned(),

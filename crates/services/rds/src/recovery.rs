@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use quorate_backup::{ArchivedLogRun, PackedSnapshotManifest, cut_missing, end_chain};
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{
-    ArchivedResourceBackup, BackupDamage, BackupObjects, CatalogError, CatalogWorkingCopy,
-    DamageRemedy, Endpoint, Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage,
-    StoredRecord, Txn, View, is_object_of, key_of,
+    BackupDamage, CatalogError, CatalogRewriteDraft, DamagedBackupRemedy, Endpoint,
+    ObjectsNeededForRestore, Record, RecoveryHooks, ResourceRecoveryPlan, ResourceRestoreStage,
+    RestorableBackupSummary, StoredRecord, Txn, View, is_object_of, key_of,
 };
 
 use crate::blue_green::{BlueGreenDeployment, BlueGreenStage};
@@ -21,10 +21,10 @@ use crate::clusters::record_changes::member_endpoint_id;
 use crate::decide::backup::{automated_of, bases_of, choose_restore, restorable_to};
 use crate::events::{RegionAccount, instance_event};
 use crate::model::{
-    CopyLifecycleState, CrossRegionInstanceSource, DesiredInstanceState, Event, EventCategory,
-    HostEngineList, Instance, InstanceContinuousBackup, InstanceRestoreSource, InstanceSettings,
-    InstanceStatus, InstanceTopology, ParameterDiscoveryRequest, QueuedInstanceOperation,
-    RemoteFollowerRegistration, Snapshot, SnapshotObject, SnapshotStatus,
+    CrossRegionInstanceSource, DesiredInstanceState, Event, EventCategory, HostEngineList,
+    Instance, InstanceContinuousBackup, InstanceMemberLifecycle, InstanceRestoreSource,
+    InstanceSettings, InstanceStatus, InstanceTopology, ParameterDiscoveryRequest,
+    QueuedInstanceOperation, RemoteFollowerRegistration, Snapshot, SnapshotObject, SnapshotStatus,
     SupportedEngineParameters, SuspectLogFinding, reported_name,
 };
 use crate::offerings::major_of;
@@ -38,9 +38,9 @@ pub const FORKED: &str = "the region went on from an earlier state";
 pub const ANY_AGE_DAYS: u32 = u32::MAX;
 
 /// The disaster recovery hook of DB instances.
-pub struct InstanceRecoveryHooks;
+pub struct InstanceDisasterRecovery;
 
-impl RecoveryHooks for InstanceRecoveryHooks {
+impl RecoveryHooks for InstanceDisasterRecovery {
     fn kind(&self) -> &'static str {
         "instance"
     }
@@ -60,7 +60,7 @@ impl RecoveryHooks for InstanceRecoveryHooks {
         &[Snapshot::TABLE, InstanceContinuousBackup::TABLE]
     }
 
-    fn redact_encrypted(&self, backups: &mut CatalogWorkingCopy) -> Result<(), CatalogError> {
+    fn redact_encrypted(&self, backups: &mut CatalogRewriteDraft) -> Result<(), CatalogError> {
         let redact = |settings: &mut InstanceSettings| {
             if settings.storage_encrypted {
                 settings.master_verifier = Default::default();
@@ -91,11 +91,11 @@ impl RecoveryHooks for InstanceRecoveryHooks {
 
     fn archived(
         &self,
-        backups: &CatalogWorkingCopy,
-    ) -> Result<Vec<ArchivedResourceBackup>, CatalogError> {
+        backups: &CatalogRewriteDraft,
+    ) -> Result<Vec<RestorableBackupSummary>, CatalogError> {
         let snapshots = backups.list::<Snapshot>()?;
         let row = |(snapshot, object, at): (&StoredRecord<Snapshot>, _, _)| {
-            ArchivedResourceBackup::snapshot(
+            RestorableBackupSummary::snapshot(
                 &snapshot.id,
                 reported_name(&snapshot.record.instance),
                 at,
@@ -135,9 +135,9 @@ impl RecoveryHooks for InstanceRecoveryHooks {
 
     fn receive(
         &self,
-        backups: &CatalogWorkingCopy,
+        backups: &CatalogRewriteDraft,
         id: &str,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
     ) -> Result<Option<String>, CatalogError> {
         let manual = |snapshot| Snapshot {
             automated: false,
@@ -147,7 +147,7 @@ impl RecoveryHooks for InstanceRecoveryHooks {
         Ok(snapshot.and_then(|snapshot| catalog.add(&id.replace("rds:", ""), &snapshot)))
     }
 
-    fn fork(&self, catalog: &mut CatalogWorkingCopy, _: UnixMillis) -> Result<(), CatalogError> {
+    fn fork(&self, catalog: &mut CatalogRewriteDraft, _: UnixMillis) -> Result<(), CatalogError> {
         for StoredRecord { id, mut record, .. } in catalog.list::<InstanceContinuousBackup>()? {
             let _was_open = end_chain(&mut record.chains, FORKED);
             record.restart_archiver();
@@ -172,8 +172,8 @@ impl RecoveryHooks for InstanceRecoveryHooks {
 
     fn lose(
         &self,
-        catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedResourceBackup,
+        catalog: &mut CatalogRewriteDraft,
+        backup: &RestorableBackupSummary,
         missing: &BTreeSet<String>,
         _: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -191,17 +191,17 @@ impl RecoveryHooks for InstanceRecoveryHooks {
 
     fn mend(
         &self,
-        catalog: &mut CatalogWorkingCopy,
-        backup: &ArchivedResourceBackup,
+        catalog: &mut CatalogRewriteDraft,
+        backup: &RestorableBackupSummary,
         damage: &BackupDamage,
-    ) -> Result<DamageRemedy, CatalogError> {
+    ) -> Result<DamagedBackupRemedy, CatalogError> {
         let snapshot = catalog.read::<Snapshot>(&backup.id)?;
         let id = snapshot
             .as_ref()
             .map_or(&backup.id, |it| &it.instance_resource_id);
         let instances = catalog.list::<Instance>()?;
         let Some(instance) = instances.iter().find(|it| it.record.resource_id == *id) else {
-            return Ok(DamageRemedy::None);
+            return Ok(DamagedBackupRemedy::None);
         };
         let owner = RegionAccount {
             region: damage.region.clone(),
@@ -216,7 +216,7 @@ impl RecoveryHooks for InstanceRecoveryHooks {
         );
         catalog.put(&key, &event);
         let Some(mut log) = catalog.read::<InstanceContinuousBackup>(id)? else {
-            return Ok(DamageRemedy::None);
+            return Ok(DamagedBackupRemedy::None);
         };
         let standby = log.suspect.and_then(|it| it.standby);
         log.suspect = Some(SuspectLogFinding {
@@ -225,15 +225,15 @@ impl RecoveryHooks for InstanceRecoveryHooks {
         });
         catalog.put(id, &log);
         Ok(match snapshot {
-            None => DamageRemedy::NewBase,
-            Some(snapshot) if snapshot.automated => DamageRemedy::Replacement,
-            Some(_) => DamageRemedy::None,
+            None => DamagedBackupRemedy::NewBase,
+            Some(snapshot) if snapshot.automated => DamagedBackupRemedy::Replacement,
+            Some(_) => DamagedBackupRemedy::None,
         })
     }
 
     fn restore(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         now: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
         catalog.change_all(BlueGreenDeployment::abandon)?;
@@ -250,7 +250,7 @@ impl RecoveryHooks for InstanceRecoveryHooks {
 
     fn survive(
         &self,
-        catalog: &mut CatalogWorkingCopy,
+        catalog: &mut CatalogRewriteDraft,
         zone: &ZoneName,
         now: UnixMillis,
     ) -> Result<Vec<ResourceRecoveryPlan>, CatalogError> {
@@ -293,7 +293,7 @@ impl RecoveryHooks for InstanceRecoveryHooks {
 
     fn progress(
         &self,
-        catalog: &CatalogWorkingCopy,
+        catalog: &CatalogRewriteDraft,
         id: &str,
     ) -> Result<ResourceRestoreStage, CatalogError> {
         let Some(instance) = catalog.read::<Instance>(id)? else {
@@ -344,9 +344,9 @@ fn usable(
     ))
 }
 
-fn objects_of(object: &SnapshotObject) -> BackupObjects {
+fn objects_of(object: &SnapshotObject) -> ObjectsNeededForRestore {
     let name = |is_manifest| (object.is_manifest() == is_manifest).then(|| object.name.clone());
-    BackupObjects {
+    ObjectsNeededForRestore {
         names: Vec::from_iter(name(false)),
         manifest: name(true),
     }
@@ -361,7 +361,7 @@ fn keep_zone(topology: &mut InstanceTopology, zone: &ZoneName, now: UnixMillis) 
         let has_data = |state| {
             matches!(
                 state,
-                CopyLifecycleState::Running | CopyLifecycleState::Stopped
+                InstanceMemberLifecycle::Running | InstanceMemberLifecycle::Stopped
             )
         };
         let mut members = topology.members.iter();
@@ -385,7 +385,7 @@ fn keep_zone(topology: &mut InstanceTopology, zone: &ZoneName, now: UnixMillis) 
 /// Chooses the restore of a DB instance that loses the least data, from its snapshots and archived log. Returns it with its point
 /// in time.
 fn latest(
-    catalog: &CatalogWorkingCopy,
+    catalog: &CatalogRewriteDraft,
     resource_id: &str,
     now: UnixMillis,
 ) -> Result<Option<(UnixMillis, InstanceRestoreSource)>, CatalogError> {
@@ -416,7 +416,7 @@ fn latest(
 
 /// Schedules an instance to be recreated from its latest backup. None for one that was being deleted.
 fn recreate_from_backup(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     stored: &StoredRecord<Instance>,
     now: UnixMillis,
 ) -> Result<Option<ResourceRecoveryPlan>, CatalogError> {
@@ -480,7 +480,7 @@ fn recreate_from_backup(
 
 /// Writes an instance, and closes its endpoint unless the same primary serves.
 pub(crate) fn replace(
-    catalog: &mut CatalogWorkingCopy,
+    catalog: &mut CatalogRewriteDraft,
     old: &StoredRecord<Instance>,
     new: &Instance,
 ) -> Result<(), CatalogError> {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_sdk::{ApiError, CallRouting, DelegatedIdentity, RegionApiClient};
 use quorate_wire::call_permissions::{RequiredPermission, condition_keys};
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
     ParsedOperationCall, ServiceProtocol, TagChange, TagMap, TokenPageRequest, require,
 };
 use quorate_wire::in_process_client::{text, texts};
@@ -33,7 +33,7 @@ impl FrameworkServiceSpec for TaggingService {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let Input { tags, tag_keys, .. } = &parsed.input;
         let need = RequiredPermission::new(format!("tag:{}", parsed.operation.name()), "*");
         Ok(vec![
@@ -45,7 +45,7 @@ impl FrameworkServiceSpec for TaggingService {
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         let ParsedOperationCall {
             call,
             input,
@@ -57,7 +57,7 @@ impl FrameworkServiceSpec for TaggingService {
             .iter()
             .find(|client| client.region == call.region)
             .ok_or_else(|| {
-                ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region))
+                ApiHandlerError::Invalid(format!("This gateway does not serve {}.", call.region))
             })?;
         if matches!(operation, Op::TagResources | Op::UntagResources) {
             return change(
@@ -78,7 +78,7 @@ impl FrameworkServiceSpec for TaggingService {
             .routed(CallRouting::Own);
         let all = find(&client, input)
             .await
-            .map_err(|error| ApiCallError::Unavailable(error.to_string()))?;
+            .map_err(|error| ApiHandlerError::Unavailable(error.to_string()))?;
         let words = |all: BTreeSet<&String>| {
             pager.cut(all.into_iter().map(|word| (word.clone(), json!(word))))
         };

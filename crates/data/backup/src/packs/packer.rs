@@ -12,7 +12,7 @@ use quorate_base::UnixMillis;
 use super::manifest::{
     CHUNK_BYTES, ChunkPack, FileChunk, ManifestFileEntry, PackedSnapshotManifest,
 };
-use crate::background_reader::ReadAhead;
+use crate::background_reader::BackgroundStreamReader;
 
 /// The size at which a pack, an archive object of file chunks, is full.
 pub const PACK_BYTES: usize = 64 << 20;
@@ -101,7 +101,7 @@ impl<S: FnMut(CompletedChunkPack) -> io::Result<()>> ChunkPacker<S> {
                 } else if kind.is_file() {
                     let file = File::open(entry.path())?;
                     if file.metadata()?.len() > CHUNK_BYTES as u64 {
-                        self.add_file(&path, ReadAhead::new(file)?)?;
+                        self.add_file(&path, BackgroundStreamReader::new(file)?)?;
                     } else {
                         self.add_file(&path, file)?;
                     }

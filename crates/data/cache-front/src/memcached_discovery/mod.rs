@@ -10,7 +10,7 @@
 //! client library".
 
 mod relay;
-mod replies;
+mod reply_parser;
 mod requests;
 
 pub use relay::relay;

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 
 use super::DiscoveryNodes;
-use super::replies::MemcachedReplyParser;
-use super::requests::{MemcachedRequestParser, TrackedMemcachedRequest};
+use super::reply_parser::MemcachedReplyParser;
+use super::requests::{MemcachedRequestParser, PendingDiscoveryRelayRequest};
 use crate::ecpu_meter::EcpuMeter;
 
 /// Bytes that one read takes at most.
@@ -52,7 +52,7 @@ pub(crate) async fn relay_metered(
 async fn ask(
     mut client: impl AsyncRead + Unpin,
     mut node: impl AsyncWrite + Unpin,
-    pending: &Mutex<VecDeque<TrackedMemcachedRequest>>,
+    pending: &Mutex<VecDeque<PendingDiscoveryRelayRequest>>,
     count: &AtomicU64,
     meter: Option<&EcpuMeter>,
 ) -> io::Result<()> {
@@ -89,7 +89,7 @@ async fn ask(
 async fn reply(
     mut node: impl AsyncRead + Unpin,
     mut client: impl AsyncWrite + Unpin,
-    pending: &Mutex<VecDeque<TrackedMemcachedRequest>>,
+    pending: &Mutex<VecDeque<PendingDiscoveryRelayRequest>>,
     nodes: impl Fn() -> Option<DiscoveryNodes>,
     count: &AtomicU64,
     meter: Option<&EcpuMeter>,

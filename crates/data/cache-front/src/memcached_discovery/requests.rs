@@ -12,7 +12,7 @@ pub(super) const NO_OP: &[u8] = b"mn\r\n";
 
 /// A pending request whose reply the proxy must recognize.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum TrackedMemcachedRequest {
+pub(super) enum PendingDiscoveryRelayRequest {
     /// A meta no-op (`mn`) that the client sent itself.
     NoOp,
     /// The auto discovery request `config get cluster`.
@@ -82,7 +82,7 @@ impl MemcachedRequestParser {
         &mut self,
         mut bytes: &[u8],
         out: &mut Vec<u8>,
-        pending: &mut Vec<TrackedMemcachedRequest>,
+        pending: &mut Vec<PendingDiscoveryRelayRequest>,
     ) {
         if self.first && !bytes.is_empty() {
             self.first = false;
@@ -134,17 +134,17 @@ impl MemcachedRequestParser {
 fn end_of_line(
     line: &[u8],
     out: &mut Vec<u8>,
-    pending: &mut Vec<TrackedMemcachedRequest>,
+    pending: &mut Vec<PendingDiscoveryRelayRequest>,
 ) -> MemcachedParseState {
     let words: Vec<&[u8]> = words(line).collect();
     let question = match words[..] {
-        [b"config", b"get", b"cluster"] => Some(TrackedMemcachedRequest::Config),
-        [b"get" | b"gets", b"AmazonElastiCache:cluster"] => Some(TrackedMemcachedRequest::Key),
-        [b"mn", ..] => Some(TrackedMemcachedRequest::NoOp),
+        [b"config", b"get", b"cluster"] => Some(PendingDiscoveryRelayRequest::Config),
+        [b"get" | b"gets", b"AmazonElastiCache:cluster"] => Some(PendingDiscoveryRelayRequest::Key),
+        [b"mn", ..] => Some(PendingDiscoveryRelayRequest::NoOp),
         _ => None,
     };
     match question {
-        Some(TrackedMemcachedRequest::NoOp) | None => out.extend_from_slice(line),
+        Some(PendingDiscoveryRelayRequest::NoOp) | None => out.extend_from_slice(line),
         Some(_) => out.extend_from_slice(NO_OP),
     }
     pending.extend(question);
@@ -181,7 +181,7 @@ pub(super) fn number(word: &[u8]) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn sent(input: &[u8], piece: usize) -> (Vec<u8>, Vec<TrackedMemcachedRequest>) {
+    fn sent(input: &[u8], piece: usize) -> (Vec<u8>, Vec<PendingDiscoveryRelayRequest>) {
         let mut out = Vec::new();
         let mut requested = Vec::new();
         let mut requests = MemcachedRequestParser::new(false);
@@ -205,9 +205,9 @@ mod tests {
             assert_eq!(
                 requested,
                 [
-                    TrackedMemcachedRequest::Config,
-                    TrackedMemcachedRequest::Key,
-                    TrackedMemcachedRequest::NoOp
+                    PendingDiscoveryRelayRequest::Config,
+                    PendingDiscoveryRelayRequest::Key,
+                    PendingDiscoveryRelayRequest::NoOp
                 ]
             );
         }

@@ -9,14 +9,14 @@
 //! replies with requests, which subscriptions and `CLIENT REPLY` make hard. The engine still checks the login and the permissions
 //! of the marked command.
 
+mod advertised_topology;
 mod reply_metering;
 mod reply_substitution;
 mod request_metering;
 #[cfg(test)]
 mod tests;
-mod topology;
 
+pub(crate) use advertised_topology::AdvertisedServerlessTopology;
 pub(crate) use reply_metering::ServerlessReplyParser;
 pub use request_metering::SETTLE_COMMAND;
 pub(crate) use request_metering::{ServerlessPeerKind, ServerlessRequestFilter};
-pub(crate) use topology::ServerlessClusterTopology;

@@ -1,7 +1,7 @@
 //! Meters a serverless cache's replies in ECPUs, and rewrites those of tagged requests. Other values stream through unbuffered.
 
+use super::advertised_topology::AdvertisedServerlessTopology;
 use super::reply_substitution::{ReplySubstitutionTag, SubstituteReply};
-use super::topology::ServerlessClusterTopology;
 use crate::ecpu_meter::ECPU_BYTES;
 
 /// Maximum size of a reply that is buffered for rewriting.
@@ -33,7 +33,7 @@ impl ServerlessReplyParser {
         &mut self,
         mut rest: &[u8],
         out: &mut Vec<u8>,
-        topology: &ServerlessClusterTopology<'_>,
+        topology: &AdvertisedServerlessTopology<'_>,
     ) -> u64 {
         let mut unpaid = 0;
         while let Some(first) = rest.first() {
@@ -89,7 +89,11 @@ impl ServerlessReplyParser {
         taken
     }
 
-    fn rewritten(&mut self, reply: Vec<u8>, topology: &ServerlessClusterTopology<'_>) -> Vec<u8> {
+    fn rewritten(
+        &mut self,
+        reply: Vec<u8>,
+        topology: &AdvertisedServerlessTopology<'_>,
+    ) -> Vec<u8> {
         let answer = match self.mark.take() {
             Some(mark) if reply.starts_with(NO_CLUSTER) => topology.answer(mark, self.has_maps),
             Some(_) if reply.starts_with(b"-") => None,

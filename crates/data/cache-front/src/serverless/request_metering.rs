@@ -1,10 +1,10 @@
 //! Meters a serverless cache's requests in ECPUs, and tags those that the proxy answers. Values stream through unbuffered.
 
+use super::advertised_topology::slot_of;
 use super::reply_substitution::{MISSING, ReplySubstitutionTag, SubstituteReply};
-use super::topology::slot_of;
+use crate::client_access_policy::ServerlessFrontSettings;
 use crate::ecpu_meter::{ECPU_BYTES, EcpuCost, EcpuMeter};
 use crate::redis_request_parser::{HELD_BYTES_MAX, ParseStopReason, argument, count, is, line};
-use crate::settings::ServerlessFrontSettings;
 
 /// A replica's agent sends this to the primary's front proxy, with the ECPUs used since its last call. The reply is the ECPU
 /// balance.

@@ -1,11 +1,11 @@
 //! Tests of a serverless cache's request and reply parsers, with input split at various boundaries.
 
+use super::advertised_topology::slot_of;
 use super::reply_substitution::{ReplySubstitutionTag, SubstituteReply};
-use super::topology::slot_of;
-use super::{ServerlessClusterTopology, ServerlessReplyParser, ServerlessRequestFilter};
+use super::{AdvertisedServerlessTopology, ServerlessReplyParser, ServerlessRequestFilter};
+use crate::client_access_policy::ServerlessFrontSettings;
 use crate::ecpu_meter::EcpuMeter;
 use crate::redis_request_parser::encode;
-use crate::settings::ServerlessFrontSettings;
 
 fn cache() -> ServerlessFrontSettings {
     ServerlessFrontSettings {
@@ -52,7 +52,7 @@ fn sent(input: &str) -> (String, u64) {
 }
 
 fn received(input: &str) -> (String, u64) {
-    let topology = ServerlessClusterTopology {
+    let topology = AdvertisedServerlessTopology {
         cache: &cache(),
         called: Some("shop"),
     };

@@ -123,7 +123,7 @@ fn missing(name: &str) -> ValidationError {
     ValidationError::new(format!("Query condition missed key schema element: {name}"))
 }
 
-type ResolvedSortKeyConditions = (
+type QuerySortKeyPrefix = (
     Vec<(String, AttributeValue)>,
     Option<(String, SortKeyCondition)>,
 );
@@ -131,7 +131,7 @@ type ResolvedSortKeyConditions = (
 /// Conditions must cover a prefix of the sort key attributes, and only the last may be other than equality.
 fn bind_ranges(
     mut ranges: Vec<(&String, Option<SortKeyCondition>)>,
-) -> Result<ResolvedSortKeyConditions, ValidationError> {
+) -> Result<QuerySortKeyPrefix, ValidationError> {
     while ranges
         .last()
         .is_some_and(|(_, condition)| condition.is_none())

@@ -21,7 +21,7 @@ mod resolve_placeholders;
 mod syntax_tree;
 mod update_apply;
 mod update_check;
-mod update_size;
+mod update_item_size_limit;
 
 #[cfg(test)]
 mod tests;

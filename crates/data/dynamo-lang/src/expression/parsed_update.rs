@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::placeholders::Placeholders;
 use super::syntax_tree::ArithmeticOperator;
-use super::{update_apply, update_check, update_size};
+use super::{update_apply, update_check, update_item_size_limit};
 use crate::{AttributeValue, DocumentPath, Item, ValidationError};
 
 /// One postfix instruction in computing the value that SET assigns.
@@ -99,7 +99,7 @@ impl ParsedUpdate {
     /// The update's own size, which counts against the item size limit separately from the resulting item.
     #[must_use]
     pub fn request_bytes(&self) -> usize {
-        update_size::request_bytes(self)
+        update_item_size_limit::request_bytes(self)
     }
 
     /// The document paths that the update changes, in the order of its expression.

@@ -326,7 +326,7 @@ fn is_number(value: &AttributeValue) -> bool {
 
 /// The writes to one list, by the elements' indexes before the update.
 #[derive(Debug, Default)]
-struct ListWrites {
+struct ListElementUpdates {
     /// The new value for each list index; `None` removes the element.
     by_index: BTreeMap<usize, Option<AttributeValue>>,
 }
@@ -334,7 +334,7 @@ struct ListWrites {
 /// Applies all writes to the item. Lists come last, the longest paths first, so that a removal shifts no element that is still to
 /// be written.
 fn write_all(item: &mut Item, writes: Vec<(&DocumentPath, EvaluatedPathChange)>) {
-    let mut lists: BTreeMap<(&str, &[PathStep]), ListWrites> = BTreeMap::new();
+    let mut lists: BTreeMap<(&str, &[PathStep]), ListElementUpdates> = BTreeMap::new();
     for (path, write) in writes {
         let value = match write {
             EvaluatedPathChange::Nothing => continue,
@@ -375,7 +375,7 @@ fn put(members: &mut Item, name: &str, value: Option<AttributeValue>) {
 }
 
 /// Applies the writes to one list. Indices beyond the end append in order, and leave no holes.
-fn write_list(elements: &mut Vec<AttributeValue>, writes: ListWrites) {
+fn write_list(elements: &mut Vec<AttributeValue>, writes: ListElementUpdates) {
     let length = elements.len();
     let mut removed = Vec::new();
     for (index, value) in writes.by_index {

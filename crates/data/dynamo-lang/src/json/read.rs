@@ -10,16 +10,16 @@ use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqA
 
 use super::sets::{binaries, numbers, strings};
 use super::{
-    JsonAttributeValueField, NESTING_MAX, WireExpressionValues, WireItem, serialization, validation,
+    NESTING_MAX, WireAttributeValue, WireExpressionValues, WireItem, serialization, validation,
 };
 use crate::number::Number;
 use crate::value::AttributeValue;
 
-impl<'de> Deserialize<'de> for JsonAttributeValueField {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<JsonAttributeValueField, D::Error> {
+impl<'de> Deserialize<'de> for WireAttributeValue {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<WireAttributeValue, D::Error> {
         AttributeValueSeed { level: 1 }
             .deserialize(from)
-            .map(JsonAttributeValueField)
+            .map(WireAttributeValue)
     }
 }
 
@@ -46,7 +46,7 @@ impl<'de> Deserialize<'de> for WireExpressionValues {
 
 /// The type descriptor of a DynamoDB attribute value in JSON, such as `S` or `N`. Unknown descriptors are ignored, as at AWS.
 #[derive(Clone, Copy, Deserialize)]
-enum AttributeTypeTag {
+enum JsonTypeDescriptor {
     S,
     N,
     B,
@@ -194,7 +194,7 @@ impl<'de> Visitor<'de> for AttributeValueSeed {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<AttributeValue, A::Error> {
         let mut value = None;
         let mut more = false;
-        while let Some(tag) = map.next_key::<AttributeTypeTag>()? {
+        while let Some(tag) = map.next_key::<JsonTypeDescriptor>()? {
             let member = TaggedValueSeed {
                 tag,
                 level: self.level,
@@ -218,7 +218,7 @@ impl<'de> Visitor<'de> for AttributeValueSeed {
 
 /// Reads the value after a type tag. A JSON null counts as an absent tag.
 struct TaggedValueSeed {
-    tag: AttributeTypeTag,
+    tag: JsonTypeDescriptor,
     level: usize,
 }
 
@@ -244,22 +244,22 @@ impl<'de> Visitor<'de> for TaggedValueSeed {
     fn visit_some<D: Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
         let level = self.level + 1;
         Ok(Some(match self.tag {
-            AttributeTypeTag::S => AttributeValue::S(StringSeed.deserialize(from)?),
-            AttributeTypeTag::N => AttributeValue::N(NumberSeed.deserialize(from)?),
-            AttributeTypeTag::B => AttributeValue::B(BlobSeed.deserialize(from)?),
-            AttributeTypeTag::Strings => AttributeValue::SS(strings(array(StringSeed, from)?)?),
-            AttributeTypeTag::Numbers => AttributeValue::NS(numbers(array(NumberSeed, from)?)?),
-            AttributeTypeTag::Binaries => AttributeValue::BS(binaries(array(BlobSeed, from)?)?),
-            AttributeTypeTag::Bool => AttributeValue::Bool(BoolSeed.deserialize(from)?),
-            AttributeTypeTag::Null => match BoolSeed.deserialize(from)? {
+            JsonTypeDescriptor::S => AttributeValue::S(StringSeed.deserialize(from)?),
+            JsonTypeDescriptor::N => AttributeValue::N(NumberSeed.deserialize(from)?),
+            JsonTypeDescriptor::B => AttributeValue::B(BlobSeed.deserialize(from)?),
+            JsonTypeDescriptor::Strings => AttributeValue::SS(strings(array(StringSeed, from)?)?),
+            JsonTypeDescriptor::Numbers => AttributeValue::NS(numbers(array(NumberSeed, from)?)?),
+            JsonTypeDescriptor::Binaries => AttributeValue::BS(binaries(array(BlobSeed, from)?)?),
+            JsonTypeDescriptor::Bool => AttributeValue::Bool(BoolSeed.deserialize(from)?),
+            JsonTypeDescriptor::Null => match BoolSeed.deserialize(from)? {
                 true => AttributeValue::Null,
                 false => return Err(validation(NOT_TRUE)),
             },
-            AttributeTypeTag::L => AttributeValue::L(array(AttributeValueSeed { level }, from)?),
-            AttributeTypeTag::M => {
+            JsonTypeDescriptor::L => AttributeValue::L(array(AttributeValueSeed { level }, from)?),
+            JsonTypeDescriptor::M => {
                 AttributeValue::M(AttributeMapSeed { level, named: true }.deserialize(from)?)
             }
-            AttributeTypeTag::Unknown => {
+            JsonTypeDescriptor::Unknown => {
                 IgnoredAny::deserialize(from)?;
                 return Ok(None);
             }

@@ -5,11 +5,11 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use serde::ser::{SerializeMap, SerializeSeq, Serializer};
 
-use super::{AttributeValueAsJson, ItemAsJson, JsonAttributeValueField, WireItem};
+use super::{AttributeValueAsJson, ItemAsJson, WireAttributeValue, WireItem};
 use crate::number::Number;
 use crate::value::AttributeValue;
 
-impl Serialize for JsonAttributeValueField {
+impl Serialize for WireAttributeValue {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         AttributeValueAsJson(&self.0).serialize(to)
     }

@@ -6,7 +6,7 @@
 mod conditions;
 mod key_conditions;
 mod operator;
-mod parameters;
+mod parameter_mixing;
 mod updates;
 
 #[cfg(test)]
@@ -15,5 +15,5 @@ mod tests;
 pub use conditions::{LegacyCondition, LegacyExpectedEntry, expected, filter};
 pub use key_conditions::key_conditions;
 pub use operator::{LegacyComparisonOperator, LegacyConditionalOperator};
-pub use parameters::{ExpressionAndLegacyParameters, attributes_to_get, check_parameters};
+pub use parameter_mixing::{ExpressionAndLegacyParameters, attributes_to_get, check_parameters};
 pub use updates::{LegacyAttributeUpdate, LegacyUpdateAction, attribute_updates};

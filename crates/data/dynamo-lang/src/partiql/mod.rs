@@ -8,8 +8,8 @@ mod cursor;
 mod key_plan;
 mod lexer;
 mod literal;
-mod select;
-mod statement;
+mod select_parser;
+mod statement_parser;
 mod where_parser;
 
 #[cfg(test)]
@@ -19,8 +19,8 @@ pub use key_plan::{
     KeyAccessPlan, SingleItemKeyOperators, SingleItemTarget, named_item, plan_keys,
 };
 pub use lexer::with_table_prefix;
-pub use select::{SelectStatement, SelectedColumn};
-pub use statement::{
+pub use select_parser::{SelectStatement, SelectedColumn};
+pub use statement_parser::{
     DeleteStatement, InsertStatement, PartiqlStatement, ReturningClause, STATEMENT_CHARS_MAX,
     UpdateStatement,
 };

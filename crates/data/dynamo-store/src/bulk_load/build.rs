@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_dynamo_lang::{Item, item_bytes};
 
-use crate::bulk_load::sorter::{BulkLoadRow, ExternalSorter, SortedRows};
+use crate::bulk_load::sorter::{BulkLoadRow, BulkLoadRunMerger, ExternalSorter};
 use crate::bulk_load::{BulkLoadBatch, BulkLoadTotals};
 use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::StoreError;
@@ -62,11 +62,11 @@ impl UnsortedBulkLoadItems {
     ///
     /// # Errors
     /// When the disk fails.
-    pub fn sort(self) -> Result<BulkLoadRows, StoreError> {
-        Ok(BulkLoadRows {
+    pub fn sort(self) -> Result<SortedBulkLoadRows, StoreError> {
+        Ok(SortedBulkLoadRows {
             items: self.items.sorted()?,
             derived: Some(ExternalSorter::new(&self.folder)?),
-            of_indexes: SortedRows::default(),
+            of_indexes: BulkLoadRunMerger::default(),
             bytes: BTreeMap::from([(None, self.bytes)]),
             folder: self.folder,
         })
@@ -75,27 +75,27 @@ impl UnsortedBulkLoadItems {
 
 /// The sorted rows for bulk loading a table. Read them for the table's partitions first, then for each GSI's in order of index
 /// number. Within each, go by ascending hash range.
-pub struct BulkLoadRows {
+pub struct SortedBulkLoadRows {
     folder: PathBuf,
-    items: SortedRows,
+    items: BulkLoadRunMerger,
     /// The GSI rows derived so far from the table's items, each prefixed with its GSI's number. Once all items are read, these rows
     /// are sorted and moved to the field `of_indexes`.
     derived: Option<ExternalSorter>,
-    of_indexes: SortedRows,
+    of_indexes: BulkLoadRunMerger,
     bytes: BTreeMap<Option<u16>, u64>,
 }
 
-impl BulkLoadRows {
+impl SortedBulkLoadRows {
     /// Prepares the bulk load of a single GSI from its sorted rows.
     pub(super) fn of_index(
         folder: PathBuf,
         index: u16,
-        rows: SortedRows,
+        rows: BulkLoadRunMerger,
         bytes: u64,
-    ) -> BulkLoadRows {
-        BulkLoadRows {
+    ) -> SortedBulkLoadRows {
+        SortedBulkLoadRows {
             folder,
-            items: SortedRows::default(),
+            items: BulkLoadRunMerger::default(),
             derived: None,
             of_indexes: rows,
             bytes: BTreeMap::from([(Some(index), bytes)]),

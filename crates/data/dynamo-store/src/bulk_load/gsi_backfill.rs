@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::bulk_load::BulkLoadRows;
+use crate::bulk_load::SortedBulkLoadRows;
 use crate::bulk_load::sorter::ExternalSorter;
 use crate::derived_rows::{self, IndexedItemAttributes};
 use crate::error::{ReadError, StoreError};
@@ -89,9 +89,9 @@ impl UnsortedGsiRows {
     ///
     /// # Errors
     /// When the disk fails.
-    pub fn sort(self) -> Result<BulkLoadRows, StoreError> {
+    pub fn sort(self) -> Result<SortedBulkLoadRows, StoreError> {
         let rows = self.rows.sorted()?;
-        Ok(BulkLoadRows::of_index(
+        Ok(SortedBulkLoadRows::of_index(
             self.folder,
             self.index,
             rows,

@@ -1,7 +1,7 @@
 //! Bulk loading. A **seed** is a new partition's initial content: its sorted rows, written straight into the database's files.
 //!
 //! ```text
-//!  UnsortedBulkLoadItems ── sort ──▶ BulkLoadRows ──▶ BulkLoadBatch, … ──▶ NodePartitionStore::bulk_load, on each replica
+//!  UnsortedBulkLoadItems ── sort ──▶ SortedBulkLoadRows ──▶ BulkLoadBatch, … ──▶ NodePartitionStore::bulk_load, on each replica
 //! ```
 
 mod build;
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::serde_byte_string::SerdeByteString;
 
-pub use build::{BulkLoadRows, UnsortedBulkLoadItems};
+pub use build::{SortedBulkLoadRows, UnsortedBulkLoadItems};
 pub use gsi_backfill::{GsiBackfillPage, UnsortedGsiRows};
 
 /// Disk space that bulk loads leave free: a full disk would stop all partitions of the node.

@@ -61,9 +61,9 @@ impl ExternalSorter {
         Ok(())
     }
 
-    pub(super) fn sorted(mut self) -> io::Result<SortedRows> {
+    pub(super) fn sorted(mut self) -> io::Result<BulkLoadRunMerger> {
         self.end_run()?;
-        let mut sorted = SortedRows::default();
+        let mut sorted = BulkLoadRunMerger::default();
         for (number, run) in self.runs.into_iter().enumerate() {
             sorted.runs.push(run);
             sorted.refill(number)?;
@@ -81,12 +81,12 @@ struct SortedRunHead {
 }
 
 #[derive(Default)]
-pub(super) struct SortedRows {
+pub(super) struct BulkLoadRunMerger {
     runs: Vec<ScratchReader>,
     firsts: BinaryHeap<Reverse<SortedRunHead>>,
 }
 
-impl SortedRows {
+impl BulkLoadRunMerger {
     pub(super) fn is_empty(&self) -> bool {
         self.firsts.is_empty()
     }

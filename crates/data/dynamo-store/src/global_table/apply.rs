@@ -3,7 +3,7 @@
 use serde::de::DeserializeOwned;
 
 use super::key_span::GlobalTableKeyRange;
-use super::raft_entries::GlobalTableEffect;
+use super::raft_entries::GlobalTableRaftEntry;
 use super::state::{GlobalReplicationConfig, RegionWriteAdmission};
 use super::version::{
     AcceptorState, Ballot, GlobalWriteTimestamp, HybridTime, RegionalReplicaId,
@@ -12,8 +12,8 @@ use super::version::{
 use crate::changes::{ChangeSequence, EncodedItem};
 use crate::error::StoreError;
 use crate::key_layout::{self, TableRowKind};
-use crate::log_effect::{ApplyOutcome, ItemWriteLogEntry};
 use crate::partition_spec::HashedItemKey;
+use crate::raft_log_entry::{ApplyOutcome, ItemWriteLogEntry};
 use crate::value_encoding;
 use crate::write_batch::StagedWriteBatch;
 
@@ -23,24 +23,24 @@ const SWEPT_MAX: u64 = 2_048;
 impl StagedWriteBatch<'_> {
     pub(crate) fn apply_share(
         &mut self,
-        effect: GlobalTableEffect,
+        effect: GlobalTableRaftEntry,
     ) -> Result<ApplyOutcome, StoreError> {
         let range = self.spec().range;
         let sharing = &mut self.head.sharing;
         match effect {
-            GlobalTableEffect::Plan(revision, plan) => self.follow(revision, plan)?,
+            GlobalTableRaftEntry::Plan(revision, plan) => self.follow(revision, plan)?,
             _ if !sharing.is_used() => return Ok(ApplyOutcome::Refused),
-            GlobalTableEffect::Settle { clock, horizon } => {
+            GlobalTableRaftEntry::Settle { clock, horizon } => {
                 sharing.clock = sharing.clock.max(clock);
                 sharing.horizon = sharing.horizon.max(horizon);
             }
-            GlobalTableEffect::Sent(to, upto) => {
+            GlobalTableRaftEntry::Sent(to, upto) => {
                 if let Some(peer) = sharing.peers.get_mut(&to) {
                     peer.sent = peer.sent.max(upto);
                 }
                 self.sweep_queue();
             }
-            GlobalTableEffect::Copied { to, revision, rest } => {
+            GlobalTableRaftEntry::Copied { to, revision, rest } => {
                 if let Some(peer) = sharing.peers.get_mut(&to)
                     && revision == sharing.revision
                     && peer.copy.is_some()
@@ -48,21 +48,21 @@ impl StagedWriteBatch<'_> {
                     peer.copy = rest.and_then(|rest| rest.within(range));
                 }
             }
-            GlobalTableEffect::Sweep { marks, swept } => {
+            GlobalTableRaftEntry::Sweep { marks, swept } => {
                 sharing.swept = sharing.swept.max(swept);
                 self.sweep_queue();
                 for key in marks.iter().filter(|key| range.contains(key.position())) {
                     self.sweep_mark(&key.0)?;
                 }
             }
-            GlobalTableEffect::Merge(from, writes) => return self.merge(from, writes, false),
-            GlobalTableEffect::Relay(from, writes) => return self.merge(from, writes, true),
-            GlobalTableEffect::Promise(key, ballot)
+            GlobalTableRaftEntry::Merge(from, writes) => return self.merge(from, writes, false),
+            GlobalTableRaftEntry::Relay(from, writes) => return self.merge(from, writes, true),
+            GlobalTableRaftEntry::Promise(key, ballot)
                 if sharing.plan.stance == RegionWriteAdmission::Open =>
             {
                 return self.vote(&key, ballot, None);
             }
-            GlobalTableEffect::Accept { base, version }
+            GlobalTableRaftEntry::Accept { base, version }
                 if sharing.peers.contains_key(&version.lineage.ballot.member) =>
             {
                 return self.vote(
@@ -71,14 +71,14 @@ impl StagedWriteBatch<'_> {
                     Some((base, version)),
                 );
             }
-            GlobalTableEffect::Choose(lineage, write)
+            GlobalTableRaftEntry::Choose(lineage, write)
                 if sharing.plan.stance == RegionWriteAdmission::Open =>
             {
                 return self.choose(lineage, write);
             }
-            GlobalTableEffect::Promise(..)
-            | GlobalTableEffect::Accept { .. }
-            | GlobalTableEffect::Choose(..) => {
+            GlobalTableRaftEntry::Promise(..)
+            | GlobalTableRaftEntry::Accept { .. }
+            | GlobalTableRaftEntry::Choose(..) => {
                 return Ok(ApplyOutcome::Refused);
             }
         }

@@ -15,7 +15,7 @@ mod state;
 mod version;
 
 pub use key_span::{GlobalTableKeyRange, KeyPage};
-pub use raft_entries::GlobalTableEffect;
+pub use raft_entries::GlobalTableRaftEntry;
 pub use state::{
     GlobalReplicationConfig, GlobalReplicationState, PeerRegionSendState, RegionWriteAdmission,
 };

@@ -11,16 +11,16 @@ use super::version::{
 use crate::changes::{ChangeSequence, EncodedItem};
 use crate::error::{ItemWriteRejection, StoreError};
 use crate::latch::Latch;
-use crate::log_effect::ItemWriteLogEntry;
 use crate::partition::Partition;
 use crate::partition_spec::HashedItemKey;
+use crate::raft_log_entry::ItemWriteLogEntry;
 use crate::result_page;
 use crate::write::{ItemWriteResponse, WriteOp};
 use crate::write_evaluation::WriteBaseImage;
 
 /// A Raft log entry of global table replication. Logs store these by variant index, so add new variants at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum GlobalTableEffect {
+pub enum GlobalTableRaftEntry {
     /// Sets the global table's replication configuration (peer regions and consistency mode), with its revision.
     Plan(u64, GlobalReplicationConfig),
     /// Advances the partition's hybrid logical clock, and the time below which tombstones may be purged.
@@ -84,13 +84,13 @@ pub enum GlobalTableEffect {
     ),
 }
 
-impl GlobalTableEffect {
+impl GlobalTableRaftEntry {
     /// Converts an entry that applies a peer region's writes (`Merge`) into one that also forwards them to the other regions
     /// (`Relay`).
     #[must_use]
-    pub fn relayed(self) -> GlobalTableEffect {
+    pub fn relayed(self) -> GlobalTableRaftEntry {
         match self {
-            GlobalTableEffect::Merge(from, writes) => GlobalTableEffect::Relay(from, writes),
+            GlobalTableRaftEntry::Merge(from, writes) => GlobalTableRaftEntry::Relay(from, writes),
             other => other,
         }
     }
@@ -108,7 +108,7 @@ impl Partition {
         from: RegionalReplicaId,
         versions: &[ReplicatedItemVersion],
         latch: &Latch,
-    ) -> Result<(Option<GlobalTableEffect>, Vec<HashedItemKey>), ItemWriteRejection> {
+    ) -> Result<(Option<GlobalTableRaftEntry>, Vec<HashedItemKey>), ItemWriteRejection> {
         let db_snapshot = self.db_snapshot()?;
         let mut writes = Vec::new();
         let mut left = Vec::new();
@@ -131,7 +131,7 @@ impl Partition {
             }
         }
         Ok((
-            (!writes.is_empty()).then_some(GlobalTableEffect::Merge(from, writes)),
+            (!writes.is_empty()).then_some(GlobalTableRaftEntry::Merge(from, writes)),
             left,
         ))
     }
@@ -145,9 +145,9 @@ impl Partition {
         now_ms: u64,
         version: ReplicatedItemVersion,
         latch: &Latch,
-    ) -> Result<GlobalTableEffect, ItemWriteRejection> {
+    ) -> Result<GlobalTableRaftEntry, ItemWriteRejection> {
         let write = self.write_of(now_ms, &version, latch)?;
-        Ok(GlobalTableEffect::Choose(version.lineage, write))
+        Ok(GlobalTableRaftEntry::Choose(version.lineage, write))
     }
 
     /// Evaluates a write against a given version, which need not be the stored one. Returns the result and the response.

@@ -20,13 +20,13 @@ fn items() -> impl Iterator<Item = Item> {
     })
 }
 
-fn seeds(home: &TempStore) -> BulkLoadRows {
+fn seeds(home: &TempStore) -> SortedBulkLoadRows {
     let mut unsorted = UnsortedBulkLoadItems::new(base_spec(), home.folder.path(), 1_000).unwrap();
     items().for_each(|item| unsorted.add(&item).unwrap());
     unsorted.sort().unwrap()
 }
 
-fn parts(seeds: &mut BulkLoadRows, spec: &PartitionSpec) -> Vec<BulkLoadBatch> {
+fn parts(seeds: &mut SortedBulkLoadRows, spec: &PartitionSpec) -> Vec<BulkLoadBatch> {
     let mut parts = Vec::new();
     let read = seeds.read(
         spec,
@@ -77,7 +77,7 @@ fn seeds_make_the_rows_that_writes_would_and_outlast_a_restart() {
     let entries = base.outbox(0, usize::MAX).unwrap();
     apply(
         &index,
-        &LoggedPartitionChange::IndexBatch { source, entries }.encode(),
+        &PartitionRaftLogEntry::IndexBatch { source, entries }.encode(),
     );
 
     let home = TempStore::open();
@@ -104,7 +104,7 @@ fn rows_that_were_read_under_writes_and_the_outbox_make_the_whole_index() {
         let entries = base.outbox(from, usize::MAX).unwrap();
         apply(
             index,
-            &LoggedPartitionChange::IndexBatch { source, entries }.encode(),
+            &PartitionRaftLogEntry::IndexBatch { source, entries }.encode(),
         );
     };
     items().for_each(|item| _ = write(&base, &WriteOp::Restore { item }));

@@ -17,7 +17,7 @@ fn set_taps(partition: &Partition, revision: u64, open: &[bool], clock_ms: u64) 
     };
     apply(
         partition,
-        &LoggedPartitionChange::SetTaps { taps, clock_ms }.encode(),
+        &PartitionRaftLogEntry::SetTaps { taps, clock_ms }.encode(),
     );
 }
 
@@ -64,7 +64,7 @@ fn a_change_stays_until_every_tap_has_released_it() {
     for (tap, left) in [(TAP, 1), (ChangeConsumerId(6), 0)] {
         apply(
             &partition,
-            &LoggedPartitionChange::Release {
+            &PartitionRaftLogEntry::Release {
                 taps: vec![(tap, end)],
             }
             .encode(),
@@ -88,7 +88,7 @@ fn a_prepared_transaction_holds_the_settled_point_in_time_back_and_keeps_its_sta
     assert_eq!(partition.extent().unwrap().settled_ms, 2_000);
     apply(
         &partition,
-        &LoggedPartitionChange::CommitAt {
+        &PartitionRaftLogEntry::CommitAt {
             txn,
             stamp_ms: 2_500,
         }
@@ -114,7 +114,7 @@ fn shards_and_changes_outlive_a_split_a_snapshot_and_a_start() {
     write(&left, &set("a", 1));
     apply(
         &left,
-        &LoggedPartitionChange::Split {
+        &PartitionRaftLogEntry::Split {
             at: 1,
             right: PartitionId(2),
             right_items: 1,

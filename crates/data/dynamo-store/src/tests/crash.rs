@@ -35,8 +35,8 @@ fn effects() -> Vec<Vec<u8>> {
     }
     done(evaluate(&leader, &delete("p", 3)).unwrap().effect.unwrap());
     for (txn, end) in [
-        (TxnId(1), LoggedPartitionChange::Commit { txn: TxnId(1) }),
-        (TxnId(2), LoggedPartitionChange::Abort { txn: TxnId(2) }),
+        (TxnId(1), PartitionRaftLogEntry::Commit { txn: TxnId(1) }),
+        (TxnId(2), PartitionRaftLogEntry::Abort { txn: TxnId(2) }),
     ] {
         let ops = [
             delete("p", 1),
@@ -46,27 +46,27 @@ fn effects() -> Vec<Vec<u8>> {
         done(leader.prepare(1_000, txn, &ops, &latch).unwrap().effect);
         done(end.encode());
     }
-    done(LoggedPartitionChange::TrimOutbox { upto: 4 }.encode());
-    let set = LoggedPartitionChange::SetIndexes {
+    done(PartitionRaftLogEntry::TrimOutbox { upto: 4 }.encode());
+    let set = PartitionRaftLogEntry::SetIndexes {
         global_indexes: base_spec().global_indexes,
         ttl_attribute: Some(String::from("a")),
     };
     done(set.encode());
-    let fill = LoggedPartitionChange::Backfill {
+    let fill = PartitionRaftLogEntry::Backfill {
         index: GLOBAL,
         after: None,
         limit: 3,
     };
     done(fill.encode());
     done(evaluate(&leader, &delete("p", 0)).unwrap().effect.unwrap());
-    let split = LoggedPartitionChange::Split {
+    let split = PartitionRaftLogEntry::Split {
         at: 1 << 63,
         right: PartitionId(9),
         right_items: 2,
         right_bytes: 40,
     };
     done(split.encode());
-    done(LoggedPartitionChange::TrimOutbox { upto: 6 }.encode());
+    done(PartitionRaftLogEntry::TrimOutbox { upto: 6 }.encode());
     effects
 }
 

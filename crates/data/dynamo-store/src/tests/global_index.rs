@@ -9,14 +9,14 @@ pub(crate) fn drain(base: &Partition, index: &Partition) {
         let Some(upto) = entries.last().map(|entry| entry.sequence) else {
             return;
         };
-        let batch = LoggedPartitionChange::IndexBatch {
+        let batch = PartitionRaftLogEntry::IndexBatch {
             source: base.source(),
             entries,
         };
         assert_eq!(apply(index, &batch.encode()), ApplyOutcome::Applied);
         assert_eq!(apply(index, &batch.encode()), ApplyOutcome::Ignored);
         assert_eq!(index.last_applied_from(base.source()).unwrap(), upto);
-        apply(base, &LoggedPartitionChange::TrimOutbox { upto }.encode());
+        apply(base, &PartitionRaftLogEntry::TrimOutbox { upto }.encode());
     }
 }
 
@@ -54,7 +54,7 @@ fn rows_come_move_and_go_with_their_items() {
 fn reads_of_the_outbox_begin_behind_its_trims_and_miss_no_later_entry() {
     let home = TempStore::open();
     let base = home.base(1);
-    let trim = |upto| apply(&base, &LoggedPartitionChange::TrimOutbox { upto }.encode());
+    let trim = |upto| apply(&base, &PartitionRaftLogEntry::TrimOutbox { upto }.encode());
     write(&base, &indexed(1, "g", 1));
     assert_eq!(trim(u64::MAX), ApplyOutcome::Applied);
     write(&base, &indexed(2, "g", 1));
@@ -109,7 +109,7 @@ fn an_index_of_an_old_table_is_filled_in_steps() {
     for sk in 0..5 {
         write(&base, &indexed(sk, "g", sk));
     }
-    let set = LoggedPartitionChange::SetIndexes {
+    let set = PartitionRaftLogEntry::SetIndexes {
         global_indexes,
         ttl_attribute: None,
     };
@@ -118,7 +118,7 @@ fn an_index_of_an_old_table_is_filled_in_steps() {
     let mut after = None;
     let mut steps = 0;
     loop {
-        let fill = LoggedPartitionChange::Backfill {
+        let fill = PartitionRaftLogEntry::Backfill {
             index: GLOBAL,
             after,
             limit: 2,
@@ -141,11 +141,11 @@ fn what_was_sent_before_a_split_is_fenced_and_what_comes_again_does_no_harm() {
     let base = home.base(1);
     let index = home.index(2);
     write(&base, &indexed(1, "g", 1));
-    let late = LoggedPartitionChange::IndexBatch {
+    let late = PartitionRaftLogEntry::IndexBatch {
         source: base.source(),
         entries: base.outbox(0, 9).unwrap(),
     };
-    let split = LoggedPartitionChange::Split {
+    let split = PartitionRaftLogEntry::Split {
         at: 1,
         right: PartitionId(3),
         right_items: 1,
@@ -156,7 +156,7 @@ fn what_was_sent_before_a_split_is_fenced_and_what_comes_again_does_no_harm() {
     assert_eq!((base.outbox_len(), right.outbox_len()), (0, 1));
     for source in right.fences() {
         assert_eq!(
-            apply(&index, &LoggedPartitionChange::Fence { source }.encode()),
+            apply(&index, &PartitionRaftLogEntry::Fence { source }.encode()),
             ApplyOutcome::Applied
         );
     }

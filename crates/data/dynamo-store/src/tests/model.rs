@@ -120,9 +120,9 @@ fn take(partition: &Partition, model: &mut ReferenceTable, step: ModelOperation)
             let prepared = partition.prepare(1_000, txn, &ops, &latch).unwrap();
             assert_eq!(apply(partition, &prepared.effect), ApplyOutcome::Applied);
             let end = if commit {
-                LoggedPartitionChange::Commit { txn }
+                PartitionRaftLogEntry::Commit { txn }
             } else {
-                LoggedPartitionChange::Abort { txn }
+                PartitionRaftLogEntry::Abort { txn }
             };
             assert_eq!(apply(partition, &end.encode()), ApplyOutcome::Applied);
             for (sk, rest) in items.iter().filter(|_| commit) {

@@ -78,7 +78,7 @@ fn nothing_follows_over_a_change_of_the_indexes() {
     let home = TempStore::open();
     let partition = home.base(1);
     let (stale, expected) = follow(&partition, EPOCH, &add()).unwrap();
-    let set = LoggedPartitionChange::SetIndexes {
+    let set = PartitionRaftLogEntry::SetIndexes {
         global_indexes: Vec::new(),
         ttl_attribute: None,
     };

@@ -52,7 +52,7 @@ fn a_snapshot_takes_the_place_of_what_is_there() {
 fn only_the_range_is_in_it() {
     let home = TempStore::open();
     let left = filled(&home);
-    let split = LoggedPartitionChange::Split {
+    let split = PartitionRaftLogEntry::Split {
         at: 1 << 63,
         right: PartitionId(2),
         right_items: 0,
@@ -62,7 +62,7 @@ fn only_the_range_is_in_it() {
     let right = home.store.partition(PartitionId(2)).unwrap().unwrap();
     apply(
         &right,
-        &LoggedPartitionChange::TrimOutbox { upto: 1 }.encode(),
+        &PartitionRaftLogEntry::TrimOutbox { upto: 1 }.encode(),
     );
     // A replica that missed a partition split installs only the left half's snapshot, which frees the hash range for the right
     // half.

@@ -15,9 +15,9 @@ fn filled(home: &TempStore) -> Partition {
     partition
 }
 
-fn split(partition: &Partition) -> (PartitionSplitPoint, LoggedPartitionChange) {
+fn split(partition: &Partition) -> (PartitionSplitPoint, PartitionRaftLogEntry) {
     let plan = partition.plan_split().unwrap().unwrap();
-    let effect = LoggedPartitionChange::Split {
+    let effect = PartitionRaftLogEntry::Split {
         at: plan.at,
         right: PartitionId(2),
         right_items: plan.right_items,
@@ -105,7 +105,7 @@ fn a_prepared_transaction_goes_to_both_sides() {
     assert_eq!(right.locks(2_000).unwrap()[0].txn, txn);
     for side in [&left, &right] {
         assert_eq!(
-            apply(side, &LoggedPartitionChange::Commit { txn }.encode()),
+            apply(side, &PartitionRaftLogEntry::Commit { txn }.encode()),
             ApplyOutcome::Applied
         );
         assert_eq!((side.stats().items, side.stats().locks), (0, 0));
@@ -116,7 +116,7 @@ fn a_prepared_transaction_goes_to_both_sides() {
 fn a_split_outside_the_range_is_refused() {
     let home = TempStore::open();
     let left = filled(&home);
-    let outside = LoggedPartitionChange::Split {
+    let outside = PartitionRaftLogEntry::Split {
         at: 0,
         right: PartitionId(2),
         right_items: 0,

@@ -38,7 +38,7 @@ fn locked_items_are_not_written_by_others_until_the_commit() {
     }
     write(&partition, &put(r#"{"pk":{"S":"p"},"sk":{"N":"4"}}"#));
     assert_eq!(partition.get(&key("p", 1)).unwrap(), None);
-    let commit = LoggedPartitionChange::Commit { txn: TXN }.encode();
+    let commit = PartitionRaftLogEntry::Commit { txn: TXN }.encode();
     assert_eq!(apply(&partition, &commit), ApplyOutcome::Applied);
     assert_eq!(apply(&partition, &commit), ApplyOutcome::Ignored);
     assert_eq!(
@@ -56,7 +56,7 @@ fn an_abort_leaves_everything_as_it_was() {
     let partition = home.base(1);
     let before = dump(&partition).len();
     prepared(&partition, &ops());
-    let abort = LoggedPartitionChange::Abort { txn: TXN }.encode();
+    let abort = PartitionRaftLogEntry::Abort { txn: TXN }.encode();
     assert_eq!(apply(&partition, &abort), ApplyOutcome::Applied);
     assert_eq!(dump(&partition).len(), before);
     assert_eq!(partition.stats().locks, 0);
@@ -92,7 +92,7 @@ fn indexes_do_not_change_under_a_prepared_transaction() {
     let home = TempStore::open();
     let partition = home.base(1);
     prepared(&partition, &ops());
-    let set = LoggedPartitionChange::SetIndexes {
+    let set = PartitionRaftLogEntry::SetIndexes {
         global_indexes: Vec::new(),
         ttl_attribute: None,
     };

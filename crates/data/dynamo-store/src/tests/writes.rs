@@ -219,7 +219,7 @@ fn expired_items_are_found_in_order_and_deleted_if_they_still_are() {
     assert!(evaluate(&partition, &expire(2)).unwrap().effect.is_none());
     let effect = evaluate(&partition, &expire(1)).unwrap().effect.unwrap();
     assert!(
-        LoggedPartitionChange::decode(&effect)
+        PartitionRaftLogEntry::decode(&effect)
             .unwrap()
             .is_ttl_deletion()
     );
@@ -236,7 +236,7 @@ fn another_ttl_attribute_is_indexed_from_existing_items() {
         &partition,
         &put(r#"{"pk":{"S":"p"},"sk":{"N":"1"},"exp":{"N":"1"},"until":{"N":"2000000"}}"#),
     );
-    let set = |ttl: Option<&str>| LoggedPartitionChange::SetIndexes {
+    let set = |ttl: Option<&str>| PartitionRaftLogEntry::SetIndexes {
         global_indexes: Vec::new(),
         ttl_attribute: ttl.map(str::to_owned),
     };

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::Path;
 
-use crate::folder::fnv1a;
+use crate::engine_folder_layout::fnv1a;
 
 /// The uids for giving each database or cache its own account: above the ranges that useradd and systemd assign to users and
 /// containers, and below 2³¹.

@@ -15,7 +15,7 @@ use tokio::process::Child;
 use super::args::{EngineGuardArgs, PROBE};
 use super::commands::NodeToGuardMessage;
 use super::{EXIT_KILLED, EXIT_LEASE_LAPSED, EXIT_LOCKED, EXIT_NODE_GONE, EXIT_NOT_STARTED};
-use crate::folder::socket_base;
+use crate::engine_folder_layout::socket_base;
 use crate::lease_deadline::LeaseDeadline;
 use crate::os_account::EngineOsAccount;
 use crate::rootfs::EngineMountSpec;

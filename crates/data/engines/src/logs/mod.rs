@@ -8,15 +8,15 @@
 //!   |·······················|====== hour 13 ======|== hour 14 ==|
 //! ```
 
-mod export;
 mod folder;
 mod hour_index;
+mod incremental_read;
 mod log_file_reader;
 mod portion;
 mod trim;
 
-pub use export::LogExportChunk;
 pub use folder::{EngineLogKind, LogFolder};
+pub use incremental_read::LogExportChunk;
 pub use log_file_reader::{LogFileReadHandle, RdsLogFileRange};
 pub use portion::LogPortion;
 pub(crate) use trim::bound;

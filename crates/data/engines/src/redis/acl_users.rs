@@ -8,7 +8,7 @@ use std::fmt::Write;
 
 use sha2::{Digest, Sha256};
 
-use super::acl_rules::{SupportedAclCommands, rules_for};
+use super::acl_version_compat::{SupportedAclCommands, rules_for};
 use super::{AGENT_ACCOUNT, REPLICA_ACCOUNT, SENTINEL_ACCOUNT};
 use crate::cache_installs::{RedisFlavour, RedisInstall, numbers};
 

@@ -15,7 +15,7 @@ const MIGRATE_MAX: Duration = Duration::from_secs(10);
 
 /// How a replica is promoted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReplicaPromotionMode {
+pub enum RedisClusterFailoverMode {
     /// A planned failover: the primary pauses writes until the replica has caught up, and a majority of primaries agrees.
     Coordinated,
     /// `CLUSTER FAILOVER FORCE`: starts an election even if the primary is not considered down. It raises the cluster's epoch
@@ -147,11 +147,13 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`]: the server is already a primary, or its primary cannot be reached.
-    pub async fn promote(&self, how: ReplicaPromotionMode) -> Result<(), EngineError> {
+    pub async fn promote(&self, how: RedisClusterFailoverMode) -> Result<(), EngineError> {
         match how {
-            ReplicaPromotionMode::Coordinated => self.ask(&["CLUSTER", "FAILOVER"]).await,
-            ReplicaPromotionMode::Vote => self.ask(&["CLUSTER", "FAILOVER", "FORCE"]).await,
-            ReplicaPromotionMode::TakeOver => self.ask(&["CLUSTER", "FAILOVER", "TAKEOVER"]).await,
+            RedisClusterFailoverMode::Coordinated => self.ask(&["CLUSTER", "FAILOVER"]).await,
+            RedisClusterFailoverMode::Vote => self.ask(&["CLUSTER", "FAILOVER", "FORCE"]).await,
+            RedisClusterFailoverMode::TakeOver => {
+                self.ask(&["CLUSTER", "FAILOVER", "TAKEOVER"]).await
+            }
         }
     }
 

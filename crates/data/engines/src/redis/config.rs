@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use super::REPLICA_ACCOUNT;
 use super::paths::RedisPaths;
+use crate::engine_folder_layout::TlsFiles;
 use crate::error::EngineError;
-use crate::folder::TlsFiles;
 
 /// RDB save points, as pairs of seconds and changed keys. They bound the data that a server without replicas loses in a crash.
 const SAVE_POINTS: &[&str] = &["3600", "1", "300", "100", "60", "10000"];

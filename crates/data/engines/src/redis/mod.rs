@@ -5,29 +5,29 @@
 //! A server on this node is reached by its Unix socket, which only the engine's account and root can enter: so transit encryption
 //! needs no certificate on this side. Only slot migration talks to a server of another node.
 
-mod acl_rules;
 mod acl_users;
+mod acl_version_compat;
 mod client;
 mod cluster_commands;
 mod cluster_nodes;
 mod config;
 mod info;
-mod memory;
+mod memory_usage;
 mod nodes_file;
 mod paths;
 mod reconfigure;
 mod server;
 
-pub use acl_rules::JSON_COMMANDS;
 pub use acl_users::{ClientAclUser, RedisAclUsers};
+pub use acl_version_compat::JSON_COMMANDS;
 pub use client::RedisClient;
-pub use cluster_commands::{ReplicaPromotionMode, SetSlotState};
+pub use cluster_commands::{RedisClusterFailoverMode, SetSlotState};
 pub use cluster_nodes::{RedisClusterNode, RedisClusterNodeId, SLOTS};
 pub use config::{
     AofSyncPolicy, RedisClusterSettings, RedisConfig, RedisFeatureConfig, RedisTlsMode,
 };
 pub use info::{ConnectedReplica, RedisServerInfo, ReplicaLinkStatus};
-pub use memory::RedisMemoryUsage;
+pub use memory_usage::RedisMemoryUsage;
 pub use nodes_file::NodesConfPrimaryState;
 pub use paths::RedisPaths;
 pub use server::{RedisEnvironment, RedisServer, RunningRedis};

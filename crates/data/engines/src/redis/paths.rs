@@ -18,8 +18,8 @@ use std::path::{Path, PathBuf};
 use quorate_disposal::DisposalReason;
 
 use crate::durable_files;
+use crate::engine_folder_layout::{EngineFolder, TlsFiles, TlsPemBundle};
 use crate::error::EngineError;
-use crate::folder::{EngineFolder, TlsFiles, TlsPemBundle};
 use crate::os_account::EngineOsAccount;
 use crate::redis::nodes_file::{self, NodesConfPrimaryState};
 use crate::stray_processes;

@@ -119,7 +119,9 @@ impl EngineHostOrRootfs {
     pub fn modules(&self, of_node: &Path) -> PathBuf {
         match &self.0 {
             Some(root) => {
-                let digest = crate::folder::fnv1a(root.folder().as_os_str().as_encoded_bytes());
+                let digest = crate::engine_folder_layout::fnv1a(
+                    root.folder().as_os_str().as_encoded_bytes(),
+                );
                 of_node.join(format!("root-{digest:016x}"))
             }
             None => of_node.to_path_buf(),

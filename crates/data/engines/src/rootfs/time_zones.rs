@@ -11,7 +11,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use super::mount_tree::{BindMount, bind, during, make_place, make_read_only};
-use crate::missing_time_zones::{MissingTimeZoneSource, missing_zones};
+use crate::time_zone_fallbacks::{TimeZoneFallbackSource, missing_zones};
 
 const ZONES: &str = "usr/share/zoneinfo";
 const OF_ROOT: &str = "zoneinfo-of-root";
@@ -35,7 +35,7 @@ pub(super) fn complete(
     if own.join("localtime").is_symlink()
         && fs::symlink_metadata(image.join("etc/localtime")).is_err()
     {
-        missing.push(("localtime", MissingTimeZoneSource::Alias("Etc/UTC")));
+        missing.push(("localtime", TimeZoneFallbackSource::Alias("Etc/UTC")));
     }
     if missing.is_empty() {
         return Ok(None);
@@ -52,10 +52,10 @@ pub(super) fn complete(
         let file = zones.join(name);
         make_place(&file, false)?;
         let added = match source {
-            MissingTimeZoneSource::Alias(other) => {
+            TimeZoneFallbackSource::Alias(other) => {
                 fs::remove_file(&file).and_then(|()| symlink(inside.join(other), &file))
             }
-            MissingTimeZoneSource::Bundled(rules) => fs::write(&file, rules),
+            TimeZoneFallbackSource::Bundled(rules) => fs::write(&file, rules),
         };
         added.map_err(during("add the time zone", Path::new(name)))?;
     }

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use quorate_disposal::DisposalReason;
 
 use crate::durable_files;
+use crate::engine_folder_layout::TlsPemBundle;
 use crate::error::EngineError;
-use crate::folder::TlsPemBundle;
 use crate::guard::EngineGuardProgram;
-use crate::member::MemberPaths;
+use crate::member_folder::MemberPaths;
 use crate::os_account::{EngineOsAccount, make_open_dir};
 use crate::process::millis;
 

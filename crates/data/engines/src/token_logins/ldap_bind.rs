@@ -15,7 +15,7 @@ pub(super) enum LdapRequest<'a> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum LdapBindResult {
+pub(super) enum LdapBindReplyCode {
     Success = 0,
     InvalidCredentials = 49,
 }
@@ -61,7 +61,7 @@ pub(super) fn read(message: &[u8]) -> Result<LdapRequest<'_>, ()> {
 }
 
 /// Encodes the response to the LDAP bind with this message id; `why` goes to the engine's log.
-pub(super) fn answer(id: &[u8], outcome: LdapBindResult, why: &str) -> Vec<u8> {
+pub(super) fn answer(id: &[u8], outcome: LdapBindReplyCode, why: &str) -> Vec<u8> {
     let result = [
         made(ENUMERATED, &[outcome as u8]),
         made(OCTETS, b""),
@@ -145,10 +145,13 @@ mod tests {
         let password = long.as_slice();
         assert_eq!(read(&message), Ok(LdapRequest::Bind { id, name, password }));
         assert_eq!(
-            answer(id, LdapBindResult::Success, ""),
+            answer(id, LdapBindReplyCode::Success, ""),
             b"0\x0c\x02\x01\x01a\x07\x0a\x01\x00\x04\x00\x04\x00"
         );
-        assert_eq!(answer(id, LdapBindResult::InvalidCredentials, "no")[9], 49);
+        assert_eq!(
+            answer(id, LdapBindReplyCode::InvalidCredentials, "no")[9],
+            49
+        );
     }
 
     #[test]

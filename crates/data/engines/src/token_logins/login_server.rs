@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 
-use super::ldap_bind::{LdapBindResult, LdapRequest, answer, message_bytes, read};
+use super::ldap_bind::{LdapBindReplyCode, LdapRequest, answer, message_bytes, read};
 use super::peer_uid::user_of;
 use super::{BEFORE_MEMBER, BEFORE_USER};
 use crate::confine::user_ids;
@@ -133,8 +133,8 @@ async fn serve(mut client: TcpStream, authorize: &LoginAuthorizer) -> io::Result
             return Ok(());
         };
         let said = match authorized(authorize, name, password) {
-            Ok(()) => answer(id, LdapBindResult::Success, ""),
-            Err(why) => answer(id, LdapBindResult::InvalidCredentials, &why),
+            Ok(()) => answer(id, LdapBindReplyCode::Success, ""),
+            Err(why) => answer(id, LdapBindReplyCode::InvalidCredentials, &why),
         };
         client.write_all(&said).await?;
         received.drain(..bytes);

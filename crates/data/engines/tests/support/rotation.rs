@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_engines::{ChecksumComparison, TableChecksumCursor, TableChecksumPass};
+use quorate_engines::{ChecksumComparison, RestoreCheckChecksums, TableChecksumCursor};
 
 pub(crate) fn in_an_hour() -> Instant {
     Instant::now() + Duration::from_secs(3_600)
@@ -10,8 +10,8 @@ pub(crate) fn in_an_hour() -> Instant {
 
 /// Checksums all tables, in passes that each have time for only one checksum query.
 pub(crate) async fn rotation(
-    take: impl AsyncFn(Option<TableChecksumCursor>) -> TableChecksumPass,
-) -> Vec<TableChecksumPass> {
+    take: impl AsyncFn(Option<TableChecksumCursor>) -> RestoreCheckChecksums,
+) -> Vec<RestoreCheckChecksums> {
     let mut runs = vec![take(None).await];
     while let Some(next) = runs.last().unwrap().next.clone() {
         assert!(runs.len() < 50, "the rotation does not end");

@@ -14,7 +14,7 @@
  *
  * It also syncs db.opt, which has a database's collation. MariaDB leaves that to the kernel.
  *
- * All that is used of the server is looked up by name. One without these names goes without this module (`semi_sync_shims.rs`).
+ * All that is used of the server is looked up by name. One without these names goes without this module (`semi_sync_preload_modules.rs`).
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

@@ -4,7 +4,7 @@
  *
  * MariaDB keeps the interface of information_schema's tables to itself. What is used of it here was held against the programs
  * of 10.11 and 11.8, in which it is the same but for one structure. A node has each of its servers' programs answer once before
- * it gives the plugin to a server with data (`plugin.rs`): another version has no such table, and goes without.
+ * it gives the plugin to a server with data (`server_plugins.rs`): another version has no such table, and goes without.
  */
 #include <pthread.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
  * Clients send the token as it is, so none is asked for without TLS.
  *
  * What is used of the server was held against the programs of 10.11 and 11.8. A node has each of its servers' programs load
- * the plugin once before it gives it to a server with data (`plugin.rs`).
+ * the plugin once before it gives it to a server with data (`server_plugins.rs`).
  */
 #include <stdio.h>
 #include <string.h>

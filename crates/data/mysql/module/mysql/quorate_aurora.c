@@ -4,7 +4,7 @@
  *
  * MySQL keeps the layout of its tables to itself, and it changes. So the plugin looks for what it needs of it at the first
  * question: a table is known by its columns, each of which points back to it. The rest are functions of the server's, for whose
- * names a node looks in each program before it gives it the plugin (`plugin.rs`).
+ * names a node looks in each program before it gives it the plugin (`server_plugins.rs`).
  */
 #define _GNU_SOURCE
 #include <fcntl.h>

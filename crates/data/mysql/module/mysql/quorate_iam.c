@@ -3,7 +3,7 @@
  * CREATE USER jane IDENTIFIED WITH AWSAuthenticationPlugin AS 'RDS'.
  *
  * Clients send the token as it is, so none is asked for without TLS. What is used of the server was held against the programs of
- * 8.0, 8.4 and 9.7. A node looks for its names in each program before it gives it the plugin (`plugin.rs`).
+ * 8.0, 8.4 and 9.7. A node looks for its names in each program before it gives it the plugin (`server_plugins.rs`).
  */
 #include "plugin.h"
 

@@ -36,7 +36,7 @@ static ssize_t (*next_write)(int file, const void *from, size_t bytes);
 static ssize_t (*next_send)(int file, const void *from, size_t bytes, int flags);
 static int (*next_close)(int file);
 
-/* The server's own, by the names in `semi_sync_shims.rs`. */
+/* The server's own, by the names in `semi_sync_preload_modules.rs`. */
 static void *(*current_session)(void);
 static char (*get_rights)(void *session, void **rights);
 static char (*get_option)(void *rights, const char *name, void *value);

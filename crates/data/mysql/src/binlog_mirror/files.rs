@@ -28,7 +28,7 @@ pub struct BinlogFileExtent {
 
 /// A byte range of a binlog file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BinlogFileByteRange {
+pub struct MirroredBinlogRange {
     pub(super) name: String,
     pub(super) at: u64,
     /// The length of the binlog range.
@@ -60,7 +60,7 @@ impl RunningMysql {
     ///
     /// # Errors
     /// [`EngineError::Io`], also when the server has removed the file.
-    pub async fn read_log(&self, range: BinlogFileByteRange) -> Result<Vec<u8>, EngineError> {
+    pub async fn read_log(&self, range: MirroredBinlogRange) -> Result<Vec<u8>, EngineError> {
         let data = self.paths().data();
         let read = blocking(move || {
             number_of(&range.name)?;
@@ -105,7 +105,7 @@ impl BinlogMirror {
     pub async fn lacking(
         &mut self,
         primary: &[BinlogFileExtent],
-    ) -> Result<Vec<BinlogFileByteRange>, EngineError> {
+    ) -> Result<Vec<MirroredBinlogRange>, EngineError> {
         let sizes: BTreeMap<_, _> = primary
             .iter()
             .map(|file| (&file.name, file.bytes))
@@ -135,13 +135,13 @@ impl BinlogMirror {
             .collect())
     }
 
-    fn lacking_of(&self, file: &BinlogFileExtent) -> Vec<BinlogFileByteRange> {
+    fn lacking_of(&self, file: &BinlogFileExtent) -> Vec<MirroredBinlogRange> {
         let mut at = self.held.get(&file.name).copied().unwrap_or(0);
         let mut ranges = Vec::new();
         while at < file.bytes {
             let name = file.name.clone();
             let bytes = RANGE_BYTES_MAX.min(file.bytes - at);
-            ranges.push(BinlogFileByteRange { name, at, bytes });
+            ranges.push(MirroredBinlogRange { name, at, bytes });
             at += bytes;
         }
         ranges
@@ -153,7 +153,7 @@ impl BinlogMirror {
     /// [`EngineError::Io`].
     pub async fn add(
         &mut self,
-        range: BinlogFileByteRange,
+        range: MirroredBinlogRange,
         mut bytes: Vec<u8>,
     ) -> Result<(), EngineError> {
         let folder = self.folder.clone();

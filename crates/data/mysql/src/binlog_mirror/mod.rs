@@ -8,5 +8,5 @@ mod promotion_swap;
 #[cfg(test)]
 mod tests;
 
-pub use files::{BinlogFileByteRange, BinlogFileExtent, BinlogMirror};
-pub use promotion_swap::CompleteBinlogMirror;
+pub use files::{BinlogFileExtent, BinlogMirror, MirroredBinlogRange};
+pub use promotion_swap::AlignedBinlogMirror;

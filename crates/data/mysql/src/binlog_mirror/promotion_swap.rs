@@ -23,7 +23,7 @@ const STOP_MAX: Duration = Duration::from_secs(30);
 
 /// A mirror of the primary's binlog that has exactly the transactions that the standby has applied.
 #[derive(Debug)]
-pub struct CompleteBinlogMirror {
+pub struct AlignedBinlogMirror {
     folder: PathBuf,
     files: Vec<String>,
 }
@@ -33,10 +33,7 @@ impl BinlogMirror {
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`]; [`EngineError::Io`], also when the relay log does not continue the mirror.
-    pub async fn complete(
-        self,
-        server: &RunningMysql,
-    ) -> Result<CompleteBinlogMirror, EngineError> {
+    pub async fn complete(self, server: &RunningMysql) -> Result<AlignedBinlogMirror, EngineError> {
         let data = server.paths().data();
         let applied = transactions_of(server).await?;
         let completed = blocking(move || self.end_at(&applied, &data)).await;
@@ -47,7 +44,7 @@ impl BinlogMirror {
         mut self,
         applied: &GtidSet,
         data: &Path,
-    ) -> io::Result<CompleteBinlogMirror> {
+    ) -> io::Result<AlignedBinlogMirror> {
         let (last, mut has) = loop {
             let last = self.whole.last();
             let last = last.ok_or_else(|| io::Error::other("it was not mirrored yet"))?;
@@ -75,7 +72,7 @@ impl BinlogMirror {
             append_received((&last.name, &file), data, has, applied)?;
         }
         file.sync_all()?;
-        Ok(CompleteBinlogMirror {
+        Ok(AlignedBinlogMirror {
             files: self.whole.into_iter().map(|file| file.name).collect(),
             folder: self.folder,
         })
@@ -141,7 +138,7 @@ fn append_received(
     has.covers(applied).then_some(()).ok_or_else(apart)
 }
 
-impl CompleteBinlogMirror {
+impl AlignedBinlogMirror {
     /// Stops a server that no longer replicates, and replaces its binlog with the mirror. The server keeps the list of its files
     /// in memory, so that cannot be done while it runs.
     ///

@@ -185,7 +185,7 @@ async fn a_mirror_that_could_mislead_a_reader_is_not_used() {
 #[tokio::test]
 async fn only_files_of_a_log_are_written() {
     let (_root, mut mirror) = standby();
-    let range = BinlogFileByteRange {
+    let range = MirroredBinlogRange {
         name: String::from("binlog.1/../../my.cnf"),
         at: 0,
         bytes: 1,

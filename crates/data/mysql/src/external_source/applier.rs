@@ -9,12 +9,12 @@ use quorate_base::UnixMillis;
 use quorate_engines::EngineError;
 use tokio::task::JoinHandle;
 
-use super::binlog_stream::SourceBinlogStream;
+use super::binlog_stream::ExternalSourceBinlogStream;
 use super::commit_batching::read_ahead;
+use super::row_end_timestamps::RowEndTimestampConverter;
 use super::settings_tables::{ExternalSourceSettings, commit_if, halted, note, quoted, reached};
 use super::stop_reason::ExternalReplicationStopReason;
-use super::translate::{BinlogTranslator, TranslatedBinlogEvent};
-use super::versioned_rows::VersionedRowConverter;
+use super::translate::{BinlogToSqlTranslator, ExternalBinlogApplyStep};
 use crate::admin::unlimited_session;
 use crate::bootstrap_accounts::master_privileges;
 use crate::error_conversion::mysql_error;
@@ -93,7 +93,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
     }
     let is_green = user == REPLICATION_USER;
     let account = make_account(server, is_green).await?;
-    let applier = BinlogApplier {
+    let applier = ExternalBinlogApplier {
         session: if is_green {
             Some(connect_for_large_rows(server, &account).await?)
         } else {
@@ -168,7 +168,7 @@ async fn make_account(server: &RunningMysql, is_green: bool) -> Result<OptsBuild
         .client_found_rows(true))
 }
 
-struct BinlogApplier {
+struct ExternalBinlogApplier {
     /// The session, if it had to be opened beforehand.
     session: Option<Conn>,
     account: OptsBuilder,
@@ -182,7 +182,7 @@ struct BinlogApplier {
     turn: u64,
 }
 
-impl BinlogApplier {
+impl ExternalBinlogApplier {
     async fn follow(mut self) -> Result<!, ExternalReplicationStopReason> {
         let mut session = match self.session.take() {
             Some(session) => session,
@@ -190,17 +190,17 @@ impl BinlogApplier {
         };
         let order = self.read_settings(&mut session).await?;
         let packet: Option<usize> = session.query_first("SELECT @@max_allowed_packet").await?;
+        let tls = self.own_tls.clone();
         let mut log =
-            SourceBinlogStream::open(&order, self.flavour, self.server_id, self.own_tls.clone())
-                .await?;
+            ExternalSourceBinlogStream::open(&order, self.flavour, self.server_id, tls).await?;
         let mut event = log.next().await?;
         order
             .commit(&mut session, "state = 'running', errno = 0, error = NULL")
             .await?;
         let is_green = self.own_tls.is_some();
         let mut translator =
-            BinlogTranslator::new(self.flavour, order.place.clone(), order.skips, is_green);
-        let mut row_ends = VersionedRowConverter::new(self.flavour, self.version);
+            BinlogToSqlTranslator::new(self.flavour, order.place.clone(), order.skips, is_green);
+        let mut row_ends = RowEndTimestampConverter::new(self.flavour, self.version);
         let mut is_in_doubt = false;
         loop {
             let logged = u64::from(event.header().timestamp());
@@ -213,7 +213,7 @@ impl BinlogApplier {
             }
             for step in steps {
                 match step {
-                    TranslatedBinlogEvent::Begin => {
+                    ExternalBinlogApplyStep::Begin => {
                         while age_s() < order.delay_s {
                             order
                                 .commit(&mut session, &format!("behind = {}", age_s()))
@@ -221,16 +221,16 @@ impl BinlogApplier {
                             tokio::time::sleep(POLL_EVERY).await;
                         }
                     }
-                    TranslatedBinlogEvent::Run(sql)
+                    ExternalBinlogApplyStep::Run(sql)
                         if packet.is_some_and(|most| sql.len() + 1 >= most) =>
                     {
                         return Err(ExternalReplicationStopReason::too_large());
                     }
-                    TranslatedBinlogEvent::Run(sql) => {
+                    ExternalBinlogApplyStep::Run(sql) => {
                         let sql = row_ends.convert(&mut session, sql).await?;
                         session.query_drop(sql).await?;
                     }
-                    TranslatedBinlogEvent::RunFailing(sql, code) => match session
+                    ExternalBinlogApplyStep::RunFailing(sql, code) => match session
                         .query_drop(sql)
                         .await
                     {
@@ -240,14 +240,14 @@ impl BinlogApplier {
                             return Err(ExternalReplicationStopReason::unexpected_success(code));
                         }
                     },
-                    TranslatedBinlogEvent::Nontransactional => {}
-                    TranslatedBinlogEvent::Doubt(sql) => {
+                    ExternalBinlogApplyStep::Nontransactional => {}
+                    ExternalBinlogApplyStep::Doubt(sql) => {
                         order
                             .commit(&mut session, &format!("in_doubt = {}", note(&sql)))
                             .await?;
                         is_in_doubt = true;
                     }
-                    TranslatedBinlogEvent::Commit(place) => {
+                    ExternalBinlogApplyStep::Commit(place) => {
                         let changes = reached(&place, age_s()) + ", skip_one = 0, in_doubt = NULL";
                         if std::mem::take(&mut is_in_doubt) {
                             // The statement has committed implicitly, so record the progress even if a user has stopped
@@ -259,7 +259,7 @@ impl BinlogApplier {
                         }
                     }
                     // Recording an unchanged position is cheap: a no-op update writes no binlog.
-                    TranslatedBinlogEvent::Idle(place) => {
+                    ExternalBinlogApplyStep::Idle(place) => {
                         order.commit(&mut session, &reached(&place, 0)).await?
                     }
                 }

@@ -3,7 +3,7 @@
 use crate::gtid_set::GtidSet;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct SourceBinlogPosition {
+pub(super) struct ExternalBinlogPosition {
     pub(super) file: String,
     pub(super) position: u64,
     /// The GTIDs before this position, in the source's notation, if replication uses GTIDs.
@@ -24,7 +24,7 @@ pub(super) enum ExternalSourceGtid {
     },
 }
 
-impl SourceBinlogPosition {
+impl ExternalBinlogPosition {
     /// Advances this binlog position's GTID set past one transaction.
     pub(super) fn pass(&mut self, gtid: &ExternalSourceGtid) {
         let Some(gtids) = &mut self.gtids else {
@@ -56,9 +56,9 @@ mod tests {
     use super::*;
 
     fn after(gtids: &str, gtid: &ExternalSourceGtid) -> String {
-        let mut place = SourceBinlogPosition {
+        let mut place = ExternalBinlogPosition {
             gtids: Some(gtids.to_owned()),
-            ..SourceBinlogPosition::default()
+            ..ExternalBinlogPosition::default()
         };
         place.pass(gtid);
         place.gtids.unwrap()

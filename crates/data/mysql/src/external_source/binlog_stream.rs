@@ -22,20 +22,20 @@ const EVENT_BYTES_MAX: usize = 1 << 30;
 const WISHES: &str = "SET @master_heartbeat_period = 500000000, @source_heartbeat_period = 500000000, \
     @mariadb_slave_capability = 4";
 
-pub(super) struct SourceBinlogStream(BinlogStream);
+pub(super) struct ExternalSourceBinlogStream(BinlogStream);
 
-impl SourceBinlogStream {
+impl ExternalSourceBinlogStream {
     /// Requests the binlog from the recorded position, as the replica with this server id.
     pub(super) async fn open(
         order: &ExternalSourceSettings,
         flavour: Flavour,
         follower: u32,
         own_tls: Option<SslOpts>,
-    ) -> Result<SourceBinlogStream, ExternalReplicationStopReason> {
+    ) -> Result<ExternalSourceBinlogStream, ExternalReplicationStopReason> {
         let opened = timeout(CONNECT_MAX, ask(order, flavour, follower, own_tls)).await;
         opened
             .map_err(ExternalReplicationStopReason::unreachable)?
-            .map(SourceBinlogStream)
+            .map(ExternalSourceBinlogStream)
     }
 
     pub(super) async fn next(&mut self) -> Result<Event, ExternalReplicationStopReason> {

@@ -3,18 +3,18 @@
 
 use futures_util::FutureExt;
 
-use super::binlog_stream::SourceBinlogStream;
+use super::binlog_stream::ExternalSourceBinlogStream;
 use super::stop_reason::ExternalReplicationStopReason;
-use super::translate::{BinlogTranslator, TranslatedBinlogEvent};
+use super::translate::{BinlogToSqlTranslator, ExternalBinlogApplyStep};
 
 const BYTES_MAX: usize = 128 << 10;
 
 /// Translates the binlog events that have already arrived, and merges their transactions into the batch `steps`.
 pub(super) fn read_ahead(
-    log: &mut SourceBinlogStream,
-    translator: &mut BinlogTranslator,
-    mut steps: Vec<TranslatedBinlogEvent>,
-) -> Result<Vec<TranslatedBinlogEvent>, ExternalReplicationStopReason> {
+    log: &mut ExternalSourceBinlogStream,
+    translator: &mut BinlogToSqlTranslator,
+    mut steps: Vec<ExternalBinlogApplyStep>,
+) -> Result<Vec<ExternalBinlogApplyStep>, ExternalReplicationStopReason> {
     let mut bytes = 0;
     while bytes < BYTES_MAX
         && let Some(event) = log.next().now_or_never().transpose()?
@@ -27,13 +27,13 @@ pub(super) fn read_ahead(
 
 /// Merges consecutive row-only transactions by dropping the commits between them. Other transactions may commit or roll back
 /// implicitly, and stay separate.
-fn merge(steps: Vec<TranslatedBinlogEvent>) -> Vec<TranslatedBinlogEvent> {
+fn merge(steps: Vec<ExternalBinlogApplyStep>) -> Vec<ExternalBinlogApplyStep> {
     let mut merged = Vec::new();
     let mut follows_rows = false;
     let mut transaction = Vec::new();
     for step in steps {
         transaction.push(step);
-        if matches!(transaction.last(), Some(TranslatedBinlogEvent::Commit(_))) {
+        if matches!(transaction.last(), Some(ExternalBinlogApplyStep::Commit(_))) {
             let is_rows = has_only_rows(&transaction);
             if follows_rows && is_rows {
                 merged.pop();
@@ -46,22 +46,22 @@ fn merge(steps: Vec<TranslatedBinlogEvent>) -> Vec<TranslatedBinlogEvent> {
     merged
 }
 
-fn has_only_rows(transaction: &[TranslatedBinlogEvent]) -> bool {
-    let is_rows = |step: &TranslatedBinlogEvent| matches!(step, TranslatedBinlogEvent::Run(sql) if sql.starts_with(b"BINLOG "));
-    matches!(transaction, [TranslatedBinlogEvent::Begin, body @ .., TranslatedBinlogEvent::Commit(_)] if body.iter().all(is_rows))
+fn has_only_rows(transaction: &[ExternalBinlogApplyStep]) -> bool {
+    let is_rows = |step: &ExternalBinlogApplyStep| matches!(step, ExternalBinlogApplyStep::Run(sql) if sql.starts_with(b"BINLOG "));
+    matches!(transaction, [ExternalBinlogApplyStep::Begin, body @ .., ExternalBinlogApplyStep::Commit(_)] if body.iter().all(is_rows))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn steps(letters: &str) -> Vec<TranslatedBinlogEvent> {
+    fn steps(letters: &str) -> Vec<ExternalBinlogApplyStep> {
         let step = |letter| match letter {
-            '(' => TranslatedBinlogEvent::Begin,
-            ')' => TranslatedBinlogEvent::Commit(Default::default()),
-            'r' => TranslatedBinlogEvent::Run("BINLOG ''".into()),
-            'n' => TranslatedBinlogEvent::Nontransactional,
-            _ => TranslatedBinlogEvent::Run("ROLLBACK".into()),
+            '(' => ExternalBinlogApplyStep::Begin,
+            ')' => ExternalBinlogApplyStep::Commit(Default::default()),
+            'r' => ExternalBinlogApplyStep::Run("BINLOG ''".into()),
+            'n' => ExternalBinlogApplyStep::Nontransactional,
+            _ => ExternalBinlogApplyStep::Run("ROLLBACK".into()),
         };
         letters.chars().map(step).collect()
     }

@@ -13,14 +13,14 @@ mod binlog_stream;
 mod commit_batching;
 mod current_user_rewrite;
 mod procedures;
-mod session_state;
+mod row_end_timestamps;
 mod settings_tables;
+mod statement_context_sql;
 mod stop_reason;
 mod translate;
-mod versioned_rows;
 
 pub use applier::keep_external_source;
 pub(crate) use applier::{APPLIER_USER, ExternalReplicationAttempt};
 pub(crate) use procedures::procedures;
-pub(crate) use session_state::EventFieldCursor;
 pub(crate) use settings_tables::{PROGRESS, SOURCE, TABLES};
+pub(crate) use statement_context_sql::EventFieldCursor;

@@ -6,7 +6,7 @@
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row};
 
-use super::binlog_position::SourceBinlogPosition;
+use super::binlog_position::ExternalBinlogPosition;
 use super::stop_reason::ExternalReplicationStopReason;
 use crate::replication::text;
 
@@ -43,7 +43,7 @@ pub(super) struct ExternalSourceSettings {
     /// The instance or cluster that was configured to replicate. Copies of its data have these settings too, and must not act on
     /// them.
     pub(super) owner: Option<String>,
-    pub(super) place: SourceBinlogPosition,
+    pub(super) place: ExternalBinlogPosition,
     /// Whether the applier must skip the source's next transaction.
     pub(super) skips: bool,
     /// A replicated statement that was started, and whose completion was never recorded.
@@ -69,7 +69,7 @@ impl ExternalSourceSettings {
             tls: is("tls"),
             delay_s: number("delay")?,
             owner: get("owner"),
-            place: SourceBinlogPosition {
+            place: ExternalBinlogPosition {
                 file: get("file").unwrap_or_default(),
                 position: number("position").unwrap_or_default(),
                 gtids: is("by_gtid").then(|| get("gtids").unwrap_or_default()),
@@ -107,7 +107,7 @@ pub(super) async fn commit_if(
 }
 
 /// The SQL assignments that record how far the external source's binlog has been applied.
-pub(super) fn reached(place: &SourceBinlogPosition, behind_s: u64) -> String {
+pub(super) fn reached(place: &ExternalBinlogPosition, behind_s: u64) -> String {
     let gtids = place.gtids.as_deref().map_or(String::from("gtids"), quoted);
     let file = quoted(&place.file);
     let position = place.position;

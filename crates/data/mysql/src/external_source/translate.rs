@@ -7,9 +7,9 @@ use base64::engine::general_purpose::STANDARD;
 use mysql_async::binlog::BinlogChecksumAlg::BINLOG_CHECKSUM_ALG_CRC32 as CRC32;
 use mysql_async::binlog::events::{Event, QueryEvent};
 
-use super::binlog_position::{ExternalSourceGtid, SourceBinlogPosition};
+use super::binlog_position::{ExternalBinlogPosition, ExternalSourceGtid};
 use super::current_user_rewrite::on_behalf_of;
-use super::session_state::{self, EventFieldCursor};
+use super::statement_context_sql::{self, EventFieldCursor};
 use super::stop_reason::ExternalReplicationStopReason;
 use crate::admin::identifier;
 use crate::flavour::Flavour;
@@ -58,7 +58,7 @@ const DEFINITIONS: &str = "user global_priv db tables_priv columns_priv procs_pr
     role_edges default_roles proc";
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum TranslatedBinlogEvent {
+pub(super) enum ExternalBinlogApplyStep {
     /// A transaction from the external source's binlog begins.
     Begin,
     Run(Vec<u8>),
@@ -70,15 +70,15 @@ pub(super) enum TranslatedBinlogEvent {
     /// The transaction has changed a table outside InnoDB. MySQL refuses that after changes to other tables, so it commits alone.
     Nontransactional,
     /// The replicated transaction is complete. Holds the source's binlog position after it.
-    Commit(SourceBinlogPosition),
+    Commit(ExternalBinlogPosition),
     /// The source has sent all of its binlog, up to this position.
-    Idle(SourceBinlogPosition),
+    Idle(ExternalBinlogPosition),
 }
 
-pub(super) struct BinlogTranslator {
+pub(super) struct BinlogToSqlTranslator {
     flavour: Flavour,
     /// The position in the source's binlog after the last complete transaction.
-    place: SourceBinlogPosition,
+    place: ExternalBinlogPosition,
     /// The binlog offset read so far: the end position in the last event that had one.
     read_to: u64,
     gtid: Option<ExternalSourceGtid>,
@@ -94,18 +94,18 @@ pub(super) struct BinlogTranslator {
     left_out: Vec<u64>,
     rows: Vec<u8>,
     last_rows_at: usize,
-    steps: Vec<TranslatedBinlogEvent>,
+    steps: Vec<ExternalBinlogApplyStep>,
 }
 
-impl BinlogTranslator {
+impl BinlogToSqlTranslator {
     /// Creates a translator that starts at the binlog position `place`. With `skips` it skips the first transaction.
     pub(super) fn new(
         flavour: Flavour,
-        place: SourceBinlogPosition,
+        place: ExternalBinlogPosition,
         skips: bool,
         is_green: bool,
-    ) -> BinlogTranslator {
-        BinlogTranslator {
+    ) -> BinlogToSqlTranslator {
+        BinlogToSqlTranslator {
             flavour,
             read_to: place.position,
             place,
@@ -125,7 +125,7 @@ impl BinlogTranslator {
     pub(super) fn take(
         &mut self,
         event: &Event,
-    ) -> Result<Vec<TranslatedBinlogEvent>, ExternalReplicationStopReason> {
+    ) -> Result<Vec<ExternalBinlogApplyStep>, ExternalReplicationStopReason> {
         check_sum(event)?;
         let header = event.header();
         let fields = EventFieldCursor(event.data());
@@ -133,9 +133,9 @@ impl BinlogTranslator {
             self.read_to = header.log_pos().into();
         }
         match header.event_type_raw() {
-            kind::HEARTBEAT => self
-                .steps
-                .extend((!self.is_begun).then(|| TranslatedBinlogEvent::Idle(self.place.clone()))),
+            kind::HEARTBEAT => self.steps.extend(
+                (!self.is_begun).then(|| ExternalBinlogApplyStep::Idle(self.place.clone())),
+            ),
             kind::ROTATE => whole(self.rotate(event))?,
             kind::FORMAT => self.describe(event),
             kind::TAGGED_GTID if self.place.gtids.is_some() => {
@@ -149,9 +149,9 @@ impl BinlogTranslator {
             kind::XA_PREPARE if self.skips => self.commit(),
             kind::COMPRESSED_QUERY if self.skips && !self.is_open => self.commit(),
             other if self.skips || kind::NOTES.contains(&other) => {}
-            kind::INTVAR => self.run(whole(session_state::insert_id(fields))?),
-            kind::RAND => self.run(whole(session_state::seeds(fields))?),
-            kind::USER_VAR => whole(session_state::variable(fields))?
+            kind::INTVAR => self.run(whole(statement_context_sql::insert_id(fields))?),
+            kind::RAND => self.run(whole(statement_context_sql::seeds(fields))?),
+            kind::USER_VAR => whole(statement_context_sql::variable(fields))?
                 .into_iter()
                 .for_each(|sql| self.run(sql)),
             kind::TABLE_MAP => self.map_table(event)?,
@@ -166,7 +166,7 @@ impl BinlogTranslator {
     }
 
     fn run(&mut self, sql: impl Into<Vec<u8>>) {
-        self.steps.push(TranslatedBinlogEvent::Run(sql.into()));
+        self.steps.push(ExternalBinlogApplyStep::Run(sql.into()));
     }
 
     fn rotate(&mut self, event: &Event) -> Option<()> {
@@ -219,7 +219,7 @@ impl BinlogTranslator {
             _ => {}
         }
         self.is_begun = true;
-        self.steps.push(TranslatedBinlogEvent::Begin);
+        self.steps.push(ExternalBinlogApplyStep::Begin);
         Some(())
     }
 
@@ -232,7 +232,7 @@ impl BinlogTranslator {
         self.forget_transaction();
         self.skips = false;
         self.steps
-            .push(TranslatedBinlogEvent::Commit(self.place.clone()));
+            .push(ExternalBinlogApplyStep::Commit(self.place.clone()));
     }
 
     fn forget_transaction(&mut self) {
@@ -253,7 +253,7 @@ impl BinlogTranslator {
         if sql == b"BEGIN" || begins(sql, &["XA START"]) {
             (self.is_begun, self.is_open) = (true, true);
         } else if sql == b"COMMIT" {
-            self.steps.push(TranslatedBinlogEvent::Nontransactional);
+            self.steps.push(ExternalBinlogApplyStep::Nontransactional);
             self.is_open = false;
         } else if sql == b"ROLLBACK" {
             self.run(sql);
@@ -274,7 +274,7 @@ impl BinlogTranslator {
     ) -> Result<(), ExternalReplicationStopReason> {
         let header = event.header();
         let sql = query.query_raw();
-        let session = whole(session_state::session(
+        let session = whole(statement_context_sql::session(
             query,
             header.timestamp(),
             self.flavour,
@@ -295,7 +295,7 @@ impl BinlogTranslator {
         // A DDL statement commits implicitly. Check the text too, because `CREATE TABLE … SELECT` is logged inside a transaction.
         if !self.is_open || begins(sql, &["CREATE TABLE", "CREATE OR REPLACE TABLE"]) {
             self.steps
-                .push(TranslatedBinlogEvent::Doubt(first_words(query)));
+                .push(ExternalBinlogApplyStep::Doubt(first_words(query)));
         }
         if !query.schema_raw().is_empty() && header.flags_raw() & NEEDS_NO_DATABASE == 0 {
             self.run("SET character_set_client = utf8mb4");
@@ -315,7 +315,7 @@ impl BinlogTranslator {
             None => vec![sql.to_vec()],
         };
         if let code @ 1.. = query.error_code() {
-            self.steps.push(TranslatedBinlogEvent::RunFailing(
+            self.steps.push(ExternalBinlogApplyStep::RunFailing(
                 statements.remove(0),
                 code,
             ));

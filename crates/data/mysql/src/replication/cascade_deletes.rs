@@ -6,7 +6,7 @@
 
 use quorate_engines::EngineError;
 
-use super::follower::text;
+use super::replica_control::text;
 use crate::flavour::Flavour;
 use crate::running_server::RunningMysql;
 

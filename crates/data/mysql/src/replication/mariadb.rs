@@ -6,7 +6,9 @@ use std::path::Path;
 use mysql_async::Row;
 use quorate_engines::{EngineError, blocking};
 
-use super::follower::{APPLYING, FollowerError, FollowerSourceSettings, FollowerStatus, text};
+use super::replica_control::{
+    APPLYING, FollowerSourceSettings, FollowerStatus, ReplicaThreadError, text,
+};
 use crate::admin::literal;
 use crate::binlog::{BinlogReader, listed};
 use crate::gtid_domains::{furthest, is_same, transactions_until, within};
@@ -143,7 +145,7 @@ pub(super) async fn follow_state(
         let errno = status.number(column).filter(|errno| *errno != 0);
         errno.and_then(|errno| u32::try_from(errno).ok())
     };
-    let receiving = errno("Last_IO_Errno").map(FollowerError::Receiving);
+    let receiving = errno("Last_IO_Errno").map(ReplicaThreadError::Receiving);
     Ok(Some(FollowerStatus {
         streaming: status.get("Slave_IO_Running") == "Yes"
             && status.get("Slave_SQL_Running") == "Yes",
@@ -153,7 +155,7 @@ pub(super) async fn follow_state(
         caught_up: is_same(&status.get("Gtid_IO_Pos"), &applied(server).await?),
         seconds: status.number("Seconds_Behind_Master"),
         trouble: errno("Last_SQL_Errno")
-            .map(FollowerError::Applying)
+            .map(ReplicaThreadError::Applying)
             .or(receiving),
     }))
 }

@@ -11,7 +11,9 @@ use mysql_async::{ClientIdentity, Conn, OptsBuilder, Row, SslOpts};
 use quorate_engines::{EngineError, TlsFiles, millis};
 
 use super::cascade_deletes::pass_cascade;
-use super::follower::{APPLYING, FollowerError, FollowerSourceSettings, FollowerStatus, text};
+use super::replica_control::{
+    APPLYING, FollowerSourceSettings, FollowerStatus, ReplicaThreadError, text,
+};
 use crate::REPLICATION_USER;
 use crate::admin::literal;
 use crate::error_conversion::mysql_error;
@@ -174,7 +176,7 @@ pub(super) async fn follow_state(
             is_stopped: false,
             caught_up: false,
             seconds: None,
-            trouble: Some(FollowerError::Receiving(NOT_THERE)),
+            trouble: Some(ReplicaThreadError::Receiving(NOT_THERE)),
         }));
     }
     let Some(status) = MysqlReplicaStatusRows::read(server).await? else {
@@ -182,9 +184,11 @@ pub(super) async fn follow_state(
     };
     let receiving = status.errno("Last_IO_Errno").map(|errno| {
         let is_missing = errno == NOT_THERE_EITHER;
-        FollowerError::Receiving(if is_missing { NOT_THERE } else { errno })
+        ReplicaThreadError::Receiving(if is_missing { NOT_THERE } else { errno })
     });
-    let applying = status.errno("Last_SQL_Errno").map(FollowerError::Applying);
+    let applying = status
+        .errno("Last_SQL_Errno")
+        .map(ReplicaThreadError::Applying);
     Ok(Some(FollowerStatus {
         streaming: status.get("Replica_IO_Running") == "Yes"
             && status.get("Replica_SQL_Running") == "Yes",

@@ -11,8 +11,8 @@ use mysql_async::BinlogStreamRequest;
 use mysql_async::prelude::Queryable;
 use quorate_engines::EngineError;
 
-use super::follower::{FollowerSourceSettings, set_source, text};
 use super::mysql::{ask_source, executed_by};
+use super::replica_control::{FollowerSourceSettings, set_source, text};
 use crate::admin::literal;
 use crate::binlog::is_between_transactions;
 use crate::flavour::Flavour;
@@ -108,7 +108,7 @@ pub(crate) fn end_run_first() -> String {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum StopPoint {
+enum ReadReplicaStopPoint {
     /// Before the event at this position of the source's binlog.
     Position { file: String, position: u64 },
     /// After this transaction.
@@ -145,7 +145,7 @@ impl fmt::Display for StopPointOutcome {
 pub struct ReplicateUntilRequest {
     turn: u64,
     has_begun: bool,
-    point: StopPoint,
+    point: ReadReplicaStopPoint,
 }
 
 impl ReplicateUntilRequest {
@@ -166,8 +166,8 @@ impl ReplicateUntilRequest {
         let number = |column| text(&rows, column).and_then(|it| it.parse::<u64>().ok());
         let position = text(&rows, "file").zip(number("position"));
         let point = position
-            .map(|(file, position)| StopPoint::Position { file, position })
-            .or(text(&rows, "gtid").map(StopPoint::Gtid));
+            .map(|(file, position)| ReadReplicaStopPoint::Position { file, position })
+            .or(text(&rows, "gtid").map(ReadReplicaStopPoint::Gtid));
         Ok(number("turn")
             .zip(point)
             .map(|(turn, point)| ReplicateUntilRequest {
@@ -201,15 +201,15 @@ impl ReplicateUntilRequest {
         prompt.delay_s = 0;
         set_source(server, &prompt).await?;
         let until = match (&self.point, server.flavour()) {
-            (StopPoint::Position { file, position }, flavour) => {
+            (ReadReplicaStopPoint::Position { file, position }, flavour) => {
                 let source = source_word(flavour);
                 let file = literal(file)?;
                 format!("{source}_Log_File = {file}, {source}_Log_Pos = {position}")
             }
-            (StopPoint::Gtid(gtid), Flavour::Mariadb) => {
+            (ReadReplicaStopPoint::Gtid(gtid), Flavour::Mariadb) => {
                 format!("master_gtid_pos = {}", literal(gtid)?)
             }
-            (StopPoint::Gtid(gtid), Flavour::Mysql) => {
+            (ReadReplicaStopPoint::Gtid(gtid), Flavour::Mysql) => {
                 format!("SQL_AFTER_GTIDS = {}", literal(gtid)?)
             }
         };
@@ -240,8 +240,8 @@ impl ReplicateUntilRequest {
         }
         let is_reached = match &self.point {
             // A position stops only the applier. The replica's own position says too little: it lags if the point was passed earlier.
-            StopPoint::Position { .. } => runs("IO") && !has_failed("SQL"),
-            StopPoint::Gtid(gtid) => {
+            ReadReplicaStopPoint::Position { .. } => runs("IO") && !has_failed("SQL"),
+            ReadReplicaStopPoint::Gtid(gtid) => {
                 let applied = match server.flavour() {
                     Flavour::Mariadb => "SELECT @@GLOBAL.gtid_slave_pos AS applied",
                     Flavour::Mysql => "SELECT @@GLOBAL.gtid_executed AS applied",
@@ -294,7 +294,7 @@ impl ReplicateUntilRequest {
     }
 }
 
-impl StopPoint {
+impl ReadReplicaStopPoint {
     /// Asks the source whether a run would stop here. Returns why not.
     async fn check(
         &self,
@@ -303,8 +303,8 @@ impl StopPoint {
     ) -> Result<Option<StopPointOutcome>, EngineError> {
         let (address, tls) = (source.address, server.paths().client_tls());
         let (file, position) = match self {
-            StopPoint::Position { file, position } => (file, *position),
-            StopPoint::Gtid(gtid) => {
+            ReadReplicaStopPoint::Position { file, position } => (file, *position),
+            ReadReplicaStopPoint::Gtid(gtid) => {
                 let logged = match server.flavour() {
                     Flavour::Mysql => executed_by(address, &tls).await?,
                     Flavour::Mariadb => {

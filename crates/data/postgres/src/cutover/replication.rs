@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use quorate_engines::{BlueGreenReplicationSettings, EngineError};
 
+use super::replica_trigger_suppression;
 use super::schema_baseline::BASELINE;
 use super::session::{CutoverSession, RELATIONS, databases, texts};
-use super::triggers;
 use crate::bootstrap_roles::{identifier, literal};
 use crate::conninfo::quote;
 use crate::{ADMIN_DATABASE, REPLICATION_ROLE, RunningPostgres, UpstreamSettings};
@@ -106,7 +106,8 @@ pub(super) async fn subscribe(
             let slot = slot_name(&session).await?;
             let fork = literal(&wanted.fork.0);
             let (options, demotion) = demotion(&session, &own).await?;
-            let (held_back, plain_input) = (triggers::hold_back(), plain_input(&own));
+            let (held_back, plain_input) =
+                (replica_trigger_suppression::hold_back(), plain_input(&own));
             session.run(&format!(
                 "SET statement_timeout = 0;
                 CREATE SUBSCRIPTION {NAME} CONNECTION {conninfo} PUBLICATION {NAME}
@@ -191,7 +192,7 @@ pub(super) async fn unlink(server: &RunningPostgres) -> Result<(), EngineError> 
             .await?
             .is_empty()
         {
-            let released = triggers::release(&own);
+            let released = replica_trigger_suppression::release(&own);
             let reset = format!(
                 "ALTER ROLE CURRENT_USER IN DATABASE {} RESET ALL;",
                 identifier(&database)

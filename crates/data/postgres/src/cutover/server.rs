@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use quorate_engines::{
     BlueGreenReplicationSettings, BlueSideTable, CutoverLogPosition, CutoverOperations,
-    CutoverSequenceValue, EngineError, PendingTableChecksum, WalPosition,
+    CutoverSequenceValue, EngineError, SwitchoverChecksumFuture, WalPosition,
 };
 
 use super::session::{CutoverSession, DOING, texts};
@@ -110,7 +110,10 @@ impl CutoverOperations for RunningPostgres {
         tables::hold_writes(self, table).await
     }
 
-    async fn snapshot(&self, table: &BlueSideTable) -> Result<PendingTableChecksum, EngineError> {
+    async fn snapshot(
+        &self,
+        table: &BlueSideTable,
+    ) -> Result<SwitchoverChecksumFuture, EngineError> {
         tables::snapshot(self, table).await
     }
 

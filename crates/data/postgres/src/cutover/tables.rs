@@ -2,7 +2,8 @@
 
 use futures_util::future::try_join_all;
 use quorate_engines::{
-    BlueSideTable, CutoverSequenceValue, CutoverTableKind, EngineError, PendingTableChecksum,
+    BlueSideTable, CutoverSequenceValue, EngineError, SwitchoverChecksumFuture,
+    TableComparisonReadMode,
 };
 use tokio_postgres::error::SqlState;
 
@@ -12,11 +13,11 @@ use crate::bootstrap_roles::literal;
 use crate::error_conversion::sql_error;
 use crate::table_checksums::SESSION;
 
-fn view_kind(is_populated: bool) -> CutoverTableKind {
+fn view_kind(is_populated: bool) -> TableComparisonReadMode {
     if is_populated {
-        CutoverTableKind::MaterializedView
+        TableComparisonReadMode::MaterializedView
     } else {
-        CutoverTableKind::UnpopulatedView
+        TableComparisonReadMode::UnpopulatedView
     }
 }
 
@@ -42,7 +43,7 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<BlueSideTable>,
             kind: if row.get(3) {
                 view_kind(row.get(4))
             } else {
-                CutoverTableKind::Transactional
+                TableComparisonReadMode::Transactional
             },
         }));
     }
@@ -78,7 +79,7 @@ pub(super) async fn hold_writes(
 pub(super) async fn snapshot(
     server: &RunningPostgres,
     table: &BlueSideTable,
-) -> Result<PendingTableChecksum, EngineError> {
+) -> Result<SwitchoverChecksumFuture, EngineError> {
     let session = CutoverSession::open(server, &table.database).await?;
     let name = &table.name;
     let unpopulated = "SELECT FROM pg_class WHERE oid = $1::text::regclass AND NOT relispopulated";
@@ -111,7 +112,7 @@ pub(super) async fn refresh(
     view: &BlueSideTable,
 ) -> Result<(), EngineError> {
     let session = CutoverSession::open(server, &view.database).await?;
-    let data = if view.kind == CutoverTableKind::UnpopulatedView {
+    let data = if view.kind == TableComparisonReadMode::UnpopulatedView {
         "NO DATA"
     } else {
         "DATA"

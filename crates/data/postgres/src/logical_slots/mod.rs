@@ -18,4 +18,4 @@ mod takeover;
 pub use recorder::SlotRecorder;
 pub(crate) use required_files::{any_logical_slot, remove_log_hold, remove_stale_slots};
 pub use standby_wal_retention::StandbySlotWalRetention;
-pub use takeover::{LostSlot, SlotTakeover, SlotTakeoverOutcome};
+pub use takeover::{SlotLostInFailover, SlotTakeover, SlotTakeoverOutcome};

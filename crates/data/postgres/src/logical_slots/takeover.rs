@@ -24,14 +24,14 @@ pub struct SlotTakeover {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SlotTakeoverOutcome {
     /// All logical slots were recreated on the new primary, except these.
-    AllBut(Vec<LostSlot>),
+    AllBut(Vec<SlotLostInFailover>),
     /// The former primary may have had logical slots, but did not save their state.
     Unrecorded,
 }
 
 /// A logical slot that did not survive a failover.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LostSlot {
+pub struct SlotLostInFailover {
     /// The slot's name.
     pub name: String,
     /// Why the logical slot was lost, as a clause for a message.
@@ -92,7 +92,7 @@ impl SlotTakeover {
                     Err(error) => format!("the new primary could not {error}"),
                 },
             };
-            lost.push(LostSlot {
+            lost.push(SlotLostInFailover {
                 name: slot.name,
                 why,
             });

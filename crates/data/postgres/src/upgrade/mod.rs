@@ -7,7 +7,7 @@
 
 mod failure_reason;
 mod object_inventory;
-mod old_programs;
+mod old_program_wrappers;
 mod post_upgrade;
 mod subscriptions;
 mod tool;

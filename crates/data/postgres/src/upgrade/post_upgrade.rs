@@ -9,7 +9,7 @@ use crate::bootstrap_roles::{grant_predefined, literal, run};
 use crate::error_conversion::sql_error;
 use crate::installations::PostgresVersion;
 use crate::running_server::RunningPostgres;
-use crate::{ADMIN_DATABASE, REPLICATION_ROLE, locales};
+use crate::{ADMIN_DATABASE, REPLICATION_ROLE, bundled_locales};
 
 /// SQL that refreshes collation versions, to prevent a warning on each connection. Our bundled locales sort alike under every C
 /// library, but PostgreSQL cannot know that.
@@ -42,7 +42,7 @@ pub async fn renew_roles(
     // but not our objects in `pg_catalog`.
     let forget = format!("COMMENT ON DATABASE {ADMIN_DATABASE} IS NULL");
     run(&admin, "have the databases looked after", &forget).await?;
-    if locales::are_used(&server.paths().data()) {
+    if bundled_locales::are_used(&server.paths().data()) {
         run_unless_refused(&admin, "record the collation versions", REFRESH_COLLATIONS).await?;
     }
     Ok(())

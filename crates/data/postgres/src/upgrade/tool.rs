@@ -13,17 +13,17 @@ use quorate_engines::{
 
 use super::failure_reason;
 use super::object_inventory::{confirm_census, take_census};
-use super::old_programs::OldVersionBinaries;
+use super::old_program_wrappers::OldVersionBinaries;
 use super::subscriptions::{KEPT_SINCE, SubscriptionRestoreSql};
 use crate::admin_connection::CommitWaitMode;
 use crate::bootstrap_roles::{identifier, run};
+use crate::bundled_preload_libraries::PreloadModulePaths;
 use crate::config::{PRELOAD, PostgresConfig};
 use crate::error_conversion::sql_error;
-use crate::preload_module_build::PreloadModulePaths;
 use crate::running_server::RunningPostgres;
 use crate::server::{PostgresNodeContext, PostgresServer};
 use crate::tools::PostgresTools;
-use crate::{ADMIN_ROLE, locales};
+use crate::{ADMIN_ROLE, bundled_locales};
 
 /// How long a private server may take to start, and to stop.
 const PRIVATE_WAIT: Duration = Duration::from_secs(600);
@@ -80,8 +80,8 @@ impl PostgresUpgrade {
         tools.with_segment_bytes(old.segment_bytes).initdb().await?;
         let running = start_privately(&self.new, &self.place, config.clone()).await?;
         let mut additions = String::from(self.built_in);
-        if locales::are_used(&self.place.data()) {
-            additions += &locales::collations();
+        if bundled_locales::are_used(&self.place.data()) {
+            additions += &bundled_locales::collations();
         }
         if !additions.is_empty() {
             // `pg_upgrade` creates users' databases from the templates, and does not dump objects in `pg_catalog`.
@@ -225,11 +225,10 @@ impl PostgresUpgrade {
         // This command prefix lets both the old and the new server find the bundled locales.
         let mut command = match [paths, place]
             .into_iter()
-            .find(|of| locales::are_used(&of.data()))
+            .find(|of| bundled_locales::are_used(&of.data()))
         {
-            Some(_) => {
-                locales::before_command(&self.new).map_err(EngineError::io("unpack the locales"))?
-            }
+            Some(_) => bundled_locales::before_command(&self.new)
+                .map_err(EngineError::io("unpack the locales"))?,
             None => Vec::new(),
         };
         command.extend(["/usr/bin/env", TOOLS_SESSION].map(OsString::from));

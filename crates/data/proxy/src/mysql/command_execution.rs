@@ -8,12 +8,12 @@ use bytes::BytesMut;
 use mysql_common::constants::StatusFlags;
 use tokio::time::timeout;
 
-use super::MysqlConnection;
-use super::connection::SESSION_STATUS;
+use super::MysqlServerConnection;
 use super::packet::{com, error_in, put, put_command, put_error, read};
 use super::prepared_statements::{MysqlClientStatements, MysqlPreparedStatement, parse_prepared};
 use super::query_effects::MysqlQueryEffects;
 use super::response::{ExpectedPacket, MysqlResponseTracker};
+use super::server_connection::SESSION_STATUS;
 use crate::buffered_connection::{BACKLOG_BYTES, BufferedConnection, MESSAGE_BYTES_MAX};
 use crate::field_cursor::FieldCursor;
 use crate::pool::{ConnectionLease, NO_REPORTS};
@@ -80,7 +80,7 @@ impl MysqlClientCommand {
 
 /// A borrowed server connection, and the client state that exists only on that connection.
 pub(super) struct BorrowedMysqlConnection {
-    pub(super) lease: ConnectionLease<MysqlConnection>,
+    pub(super) lease: ConnectionLease<MysqlServerConnection>,
     pub(super) pin: Option<&'static str>,
     pub(super) changed_variables: BTreeSet<String>,
     pub(super) has_changed_database: bool,
@@ -105,7 +105,7 @@ pub(super) struct BorrowedMysqlConnection {
 
 impl BorrowedMysqlConnection {
     pub(super) fn new(
-        mut lease: ConnectionLease<MysqlConnection>,
+        mut lease: ConnectionLease<MysqlServerConnection>,
         has_own_diagnostics: bool,
     ) -> BorrowedMysqlConnection {
         BorrowedMysqlConnection {
@@ -262,7 +262,7 @@ impl BorrowedMysqlConnection {
 
 async fn relay(
     command: &MysqlClientCommand,
-    connection: &mut MysqlConnection,
+    connection: &mut MysqlServerConnection,
     client: &mut BufferedConnection,
     statements: &mut MysqlClientStatements,
     idle_max: Duration,

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
 
-use super::MysqlConnection;
+use super::MysqlServerConnection;
 use super::packet::{com, put_command};
 use super::query_effects::MysqlQueryEffects;
 use crate::field_cursor::FieldCursor;
@@ -103,7 +103,7 @@ impl MysqlClientStatements {
 /// One server connection's prepared statements. The most recently used one is last.
 pub(super) type MysqlServerStatements = VecDeque<(Weak<MysqlPreparedStatement>, u32)>;
 
-impl MysqlConnection {
+impl MysqlServerConnection {
     /// Closes the server's prepared statements that their clients have closed. With `trims`, also closes the oldest others while
     /// there are too many.
     pub(super) fn close_statements(&mut self, trims: bool) {

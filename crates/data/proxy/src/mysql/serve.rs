@@ -7,22 +7,22 @@ use std::time::Duration;
 use mysql_common::constants::StatusFlags;
 use tokio::time::{sleep, timeout};
 
-use super::MysqlConnection;
+use super::MysqlServerConnection;
 use super::account_fingerprint::AccountFingerprint;
+use super::client_handshake::{MysqlHandshake, MysqlLoginRequest};
 use super::command_execution::{BorrowedMysqlConnection, MysqlClientCommand};
-use super::connection::MysqlLoginSessionState;
 use super::diagnostics::{DiagnosticsReply, StatementDiagnostics};
-use super::login::{MysqlHandshake, MysqlLoginRequest};
 use super::packet::{com, put, put_error, put_ok, take};
 use super::prepared_statements::MysqlClientStatements;
+use super::server_connection::MysqlLoginSessionState;
 use super::session_transfer::{database_of, lacks_last_value};
 use super::variables::MysqlSessionVariables;
 use crate::buffered_connection::{BufferedConnection, MESSAGE_BYTES_MAX};
-use crate::client_login_verification::ServerLoginOutcome;
 use crate::client_registry::ConnectedClient;
 use crate::field_cursor::{FieldCursor, text};
-use crate::pool::{PoolKey, ServerDrainStatus};
+use crate::pool::{PoolKey, PooledServerAvailability};
 use crate::proxy_state::{LOGIN_WITHIN, ProtocolServerConnection, ProxyState};
+use crate::server_login_check::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// How long a client keeps its connection for a statement that reads its diagnostics. Only the commonest of those work on another
@@ -33,7 +33,7 @@ const NO_LAST_VALUE: SessionError =
     SessionError::Unsupported("LASTVAL() or @@last_gtid of an earlier transaction");
 
 pub(super) struct MysqlSession<'a> {
-    pub(super) shared: &'a ProxyState<MysqlConnection>,
+    pub(super) shared: &'a ProxyState<MysqlServerConnection>,
     pub(super) client: &'a ConnectedClient,
     pub(super) peer: &'a mut BufferedConnection,
     /// The client's login, with its current database.
@@ -59,7 +59,7 @@ pub(super) struct MysqlSession<'a> {
 }
 
 pub(super) async fn serve(
-    shared: &ProxyState<MysqlConnection>,
+    shared: &ProxyState<MysqlServerConnection>,
     client: &ConnectedClient,
     peer: &mut BufferedConnection,
 ) -> Result<()> {
@@ -185,7 +185,7 @@ impl MysqlSession<'_> {
             tokio::select! {
                 biased;
                 _ = held.lease.connection().peer.fill() => self.lose(),
-                () = server.falls_to(if is_busy { ServerDrainStatus::Gone } else { ServerDrainStatus::Draining }), if !is_free => self.lose(),
+                () = server.falls_to(if is_busy { PooledServerAvailability::Gone } else { PooledServerAvailability::Draining }), if !is_free => self.lose(),
                 read = self.peer.idle(idle_max) => read?,
                 () = pool.wanted.notified(), if yields => {}
                 () = sleep(LINGER), if is_free => self.release().await,
@@ -295,7 +295,7 @@ impl MysqlSession<'_> {
             (held.is_sent, held.is_answered) = (false, false);
             let outcome = tokio::select! {
                 biased;
-                () = server.falls_to(ServerDrainStatus::Gone) => Err(SessionError::StateLost),
+                () = server.falls_to(PooledServerAvailability::Gone) => Err(SessionError::StateLost),
                 outcome = held.run(command, self.peer, &mut self.statements, idle_max) => outcome,
             };
             self.status = held.lease.connection().status;
@@ -341,7 +341,10 @@ impl MysqlSession<'_> {
         if let Some((server, thread)) = victim.cancel() {
             let mut connection = self
                 .shared
-                .connect(server, &MysqlConnection::plain_login(&self.login.user))
+                .connect(
+                    server,
+                    &MysqlServerConnection::plain_login(&self.login.user),
+                )
                 .await?;
             connection
                 .call(

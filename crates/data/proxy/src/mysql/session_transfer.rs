@@ -8,7 +8,7 @@ use super::command_execution::BorrowedMysqlConnection;
 use super::query_effects::MysqlQueryEffects;
 use super::serve::MysqlSession;
 use super::variables::OF_PARSING;
-use crate::pool::{PoolKey, ServerDrainStatus};
+use crate::pool::{PoolKey, PooledServerAvailability};
 use crate::proxy_state::ProtocolServerConnection;
 use crate::session_error::{Result, SessionError};
 
@@ -45,7 +45,7 @@ impl MysqlSession<'_> {
         let saved = tokio::select! {
             biased;
             saved = self.save_state(&mut held) => saved,
-            () = server.falls_to(ServerDrainStatus::Gone) => Err(SessionError::StateLost),
+            () = server.falls_to(PooledServerAvailability::Gone) => Err(SessionError::StateLost),
         };
         match saved {
             Ok(()) if held.pin.is_some() => self.held = Some(held),
@@ -183,7 +183,7 @@ impl MysqlSession<'_> {
                         Err(failure) if failure.is_server_away() => continue,
                         other => other?,
                     },
-                    () = server.falls_to(ServerDrainStatus::Gone) => continue,
+                    () = server.falls_to(PooledServerAvailability::Gone) => continue,
                 }
             }
             self.client.attach((

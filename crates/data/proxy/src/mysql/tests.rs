@@ -5,8 +5,8 @@ use std::sync::Arc;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
+use super::client_handshake::MysqlLoginRequest;
 use super::command_execution::MysqlClientCommand;
-use super::login::MysqlLoginRequest;
 use super::packet::{ERR, error_in, put, take};
 use super::prepared_statements::{MysqlClientStatements, MysqlPreparedStatement};
 use super::query_effects::MysqlQueryEffects;

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mysql_common::constants::StatusFlags;
 
-use super::MysqlConnection;
-use super::connection::{ASK_FOR_REPORTS, MysqlLoginSessionState};
+use super::MysqlServerConnection;
 use super::packet::{com, put_command};
+use super::server_connection::{ASK_FOR_REPORTS, MysqlLoginSessionState};
 use crate::field_cursor::text;
 use crate::session_error::Result;
 
@@ -24,7 +24,7 @@ pub(super) const CHARACTER_SET: [&str; 3] = [
 pub(super) const OF_PARSING: [&str; 3] =
     ["character_set_client", "collation_connection", "sql_mode"];
 
-impl MysqlConnection {
+impl MysqlServerConnection {
     /// Reads session variables. The names must have only letters, digits and underscores.
     pub(super) async fn read_variables(
         &mut self,

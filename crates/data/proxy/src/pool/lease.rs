@@ -17,7 +17,7 @@ pub(crate) const NO_REPORTS: &str = "a server that does not report sessions' sta
 
 /// Whether the server of a borrowed connection still takes traffic, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ServerDrainStatus {
+pub(crate) enum PooledServerAvailability {
     Target,
     Retiring,
     Draining,
@@ -44,21 +44,21 @@ impl ServerDrainWatch {
         }
     }
 
-    pub(crate) fn standing(&mut self) -> ServerDrainStatus {
+    pub(crate) fn standing(&mut self) -> PooledServerAvailability {
         let route = self.route.borrow_and_update();
         let lists = [
-            (&route.targets, ServerDrainStatus::Target),
-            (&route.draining, ServerDrainStatus::Draining),
-            (&route.retiring, ServerDrainStatus::Retiring),
+            (&route.targets, PooledServerAvailability::Target),
+            (&route.draining, PooledServerAvailability::Draining),
+            (&route.retiring, PooledServerAvailability::Retiring),
         ];
         let found = lists
             .into_iter()
             .find(|(list, _)| route.epoch == self.epoch && list.contains(&self.address));
-        found.map_or(ServerDrainStatus::Gone, |(_, standing)| standing)
+        found.map_or(PooledServerAvailability::Gone, |(_, standing)| standing)
     }
 
     /// Waits until the database server's routing status is `standing` or worse.
-    pub(crate) async fn falls_to(&mut self, standing: ServerDrainStatus) {
+    pub(crate) async fn falls_to(&mut self, standing: PooledServerAvailability) {
         while self.standing() < standing && self.route.changed().await.is_ok() {}
     }
 }
@@ -172,7 +172,7 @@ impl<C: PooledConnection> Drop for ConnectionLease<C> {
         state.usage.pinned -= usize::from(self.is_pinned);
         let stays = self.is_reusable
             && self.number > state.stale_up_to
-            && self.server.standing() == ServerDrainStatus::Target
+            && self.server.standing() == PooledServerAvailability::Target
             && state.open_to(server) < state.limit();
         match self.connection.take().filter(|_| stays) {
             Some(connection) => state.idle.push(IdleConnection {

@@ -8,7 +8,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use lease::{ConnectionLease, NO_REPORTS, ServerDrainStatus};
+pub(crate) use lease::{ConnectionLease, NO_REPORTS, PooledServerAvailability};
 pub(crate) use lend::Pool;
 pub use state::PoolStats;
 pub(crate) use state::{PoolKey, PooledConnection};

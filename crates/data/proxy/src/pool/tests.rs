@@ -114,7 +114,7 @@ fn a_drain_lets_transactions_end_and_holds_new_ones_for_the_next_server() {
     );
     let mut waiting = pin!(pool.lend(&app));
     assert!(granted(waiting.as_mut()).is_none() && pool.uses(server(1)));
-    assert_eq!(lease.server.standing(), ServerDrainStatus::Draining);
+    assert_eq!(lease.server.standing(), PooledServerAvailability::Draining);
     lease.release();
     assert!(granted(waiting.as_mut()).is_none() && !pool.uses(server(1)));
     pool.configure(1.0, 1, route(2));
@@ -132,7 +132,7 @@ fn a_new_epoch_ends_leases_at_the_same_address() {
             ..route(1)
         },
     );
-    assert_eq!(lease.server.standing(), ServerDrainStatus::Gone);
+    assert_eq!(lease.server.standing(), PooledServerAvailability::Gone);
 }
 
 #[test]

@@ -8,19 +8,19 @@ use bytes::{Bytes, BytesMut};
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
 
-use super::login_defaults::{LoginDefaults, READ_DEFAULTS};
+use super::login_defaults::{NonDefaultSessionSettings, READ_DEFAULTS};
 use super::message::{
     SSL_REQUEST, VERSION_3, auth, columns, put, put_error, put_untagged, read, server_error,
 };
 use super::scram::ScramKeyCache;
 use super::session::ServerSessionState;
-use super::session_state_report::{ASK_FOR_REPORTS, SessionStateReport};
+use super::session_state_report::{ASK_FOR_REPORTS, PostgresSessionStateReport};
 use crate::buffered_connection::BufferedConnection;
-use crate::client_login_verification::ServerLoginOutcome;
 use crate::client_registry::ConnectedClient;
 use crate::field_cursor::{FieldCursor, text};
 use crate::pool::{PoolKey, PooledConnection};
 use crate::proxy_state::{ProtocolServerConnection, ProxyState};
+use crate::server_login_check::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// Gives the digest of `module/session_reports.c` in `data/postgres`, or nothing if the server lacks the module.
@@ -32,10 +32,10 @@ WHERE rolname = SESSION_USER AND datname = pg_catalog.current_database())";
 
 /// The part of a login's outcome that lasts for the client's session.
 #[derive(Clone)]
-pub(crate) struct PostgresLoginResult {
+pub(crate) struct RetainedLoginParameters {
     /// The `ParameterStatus` messages, except that of `application_name`.
     pub(super) parameters: Bytes,
-    pub(super) defaults: Arc<LoginDefaults>,
+    pub(super) defaults: Arc<NonDefaultSessionSettings>,
     /// The OIDs of the user and the database, whose names others may get.
     pub(super) identity: Bytes,
 }
@@ -44,7 +44,7 @@ pub(crate) struct PostgresConnection {
     pub(super) peer: BufferedConnection,
     pub(super) state: ServerSessionState,
     pub(super) cancel_key: Bytes,
-    welcome: Arc<ServerLoginOutcome<PostgresLoginResult>>,
+    welcome: Arc<ServerLoginOutcome<RetainedLoginParameters>>,
     connections_max: usize,
 }
 
@@ -74,7 +74,7 @@ impl PostgresConnection {
             &[READ_DEFAULTS.as_bytes(), b"\0"],
         );
         let mut parameters = BytesMut::new();
-        let mut defaults = LoginDefaults::default();
+        let mut defaults = NonDefaultSessionSettings::default();
         let mut cancel_key = Bytes::new();
         let mut last_row = Bytes::new();
         let mut report = None;
@@ -83,7 +83,7 @@ impl PostgresConnection {
         while readies < 3 {
             match read(&mut peer).await? {
                 (b'E', body) => return Err(server_error(&body)),
-                (b'S', body) if let Some(parsed) = SessionStateReport::parse(&body) => {
+                (b'S', body) if let Some(parsed) = PostgresSessionStateReport::parse(&body) => {
                     report = Some(parsed)
                 }
                 (b'S', body) if !body.starts_with(b"application_name\0") => {
@@ -104,7 +104,7 @@ impl PostgresConnection {
             welcome: Arc::new(ServerLoginOutcome {
                 began,
                 account_digest: account_digest.to_vec(),
-                greeting: PostgresLoginResult {
+                greeting: RetainedLoginParameters {
                     parameters: parameters.freeze(),
                     defaults: Arc::new(defaults),
                     identity: Bytes::copy_from_slice(identity),
@@ -135,9 +135,9 @@ impl Drop for PostgresConnection {
 
 impl ProtocolServerConnection for PostgresConnection {
     type Cache = ScramKeyCache;
-    type Greeting = PostgresLoginResult;
+    type Greeting = RetainedLoginParameters;
 
-    fn welcome(&self) -> &Arc<ServerLoginOutcome<PostgresLoginResult>> {
+    fn welcome(&self) -> &Arc<ServerLoginOutcome<RetainedLoginParameters>> {
         &self.welcome
     }
 

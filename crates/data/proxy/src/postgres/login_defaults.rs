@@ -8,7 +8,7 @@ use crate::field_cursor::text;
 use crate::pool::PoolKey;
 use crate::session_error::{Result, SessionError};
 
-/// Its rows are those of [`LoginDefaults::add`]. It leaves out what only an administrator may change, since no session could restore
+/// Its rows are those of [`NonDefaultSessionSettings::add`]. It leaves out what only an administrator may change, since no session could restore
 /// that.
 pub(super) const READ_DEFAULTS: &str = "\
 SELECT name, pg_catalog.encode(pg_catalog.convert_to(pg_catalog.current_setting(name), 'UTF8'), 'hex'), \
@@ -27,9 +27,9 @@ struct LoginDefaultValue {
 
 /// A new session's settings that are not the built-in ones.
 #[derive(Debug, Default)]
-pub(super) struct LoginDefaults(BTreeMap<String, LoginDefaultValue>);
+pub(super) struct NonDefaultSessionSettings(BTreeMap<String, LoginDefaultValue>);
 
-impl LoginDefaults {
+impl NonDefaultSessionSettings {
     /// Adds a row: the name, the value and the built-in value in hex, and whether the login has set it.
     pub(super) fn add(&mut self, row: &[u8]) -> Result<()> {
         let [name, value, built_in, is_of_login] = columns(row)?;
@@ -58,7 +58,7 @@ impl LoginDefaults {
     pub(super) fn kept_by(
         &self,
         login: &PoolKey,
-        later: &LoginDefaults,
+        later: &NonDefaultSessionSettings,
     ) -> Result<Option<PoolKey>> {
         let mut own = login.clone();
         for (name, value) in self.restored_on(later)? {
@@ -71,7 +71,7 @@ impl LoginDefaults {
         Ok((own != *login).then_some(own))
     }
 
-    fn restored_on(&self, later: &LoginDefaults) -> Result<PostgresSessionSettings> {
+    fn restored_on(&self, later: &NonDefaultSessionSettings) -> Result<PostgresSessionSettings> {
         let both = self.0.iter().chain(&later.0);
         let of_login = both.filter(|(_, setting)| setting.is_of_login);
         let mut restored = PostgresSessionSettings::new();
@@ -92,7 +92,7 @@ impl LoginDefaults {
 mod tests {
     use super::*;
 
-    fn defaults(rows: &[(&str, &str, &str, bool)]) -> LoginDefaults {
+    fn defaults(rows: &[(&str, &str, &str, bool)]) -> NonDefaultSessionSettings {
         let setting = |&(name, value, built_in, is_of_login): &(&str, &str, &str, bool)| {
             let (value, built_in) = (value.to_owned(), built_in.to_owned());
             (
@@ -104,7 +104,7 @@ mod tests {
                 },
             )
         };
-        LoginDefaults(rows.iter().map(setting).collect())
+        NonDefaultSessionSettings(rows.iter().map(setting).collect())
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! PostgreSQL's protocol. Clients may pipeline, so a core without I/O (`session`) tracks the responses that are due.
 
+mod client_startup;
 mod connection;
-mod login;
 mod login_defaults;
 mod message;
 mod query_effects;

@@ -6,7 +6,7 @@ use bytes::BytesMut;
 
 use super::message::{PostgresMessage, columns, error_field, put, server_error};
 use super::session::{AttachedPostgresSession, ExpectedResponse};
-use super::session_state_report::{LastvalResult, SessionStateReport};
+use super::session_state_report::{LastvalResult, PostgresSessionStateReport};
 use super::session_state_sql::{PIN, TEMPORARY_SCHEMA};
 use super::statements::{StatementDescription, result_columns};
 use crate::field_cursor::text;
@@ -33,7 +33,7 @@ impl AttachedPostgresSession<'_> {
             return Ok(progress.is_closed);
         }
         if message.tag == b'S'
-            && let Some(report) = SessionStateReport::parse(message.body)
+            && let Some(report) = PostgresSessionStateReport::parse(message.body)
         {
             self.on_report(report);
             return Ok(false);
@@ -77,7 +77,7 @@ impl AttachedPostgresSession<'_> {
         Ok(true)
     }
 
-    fn on_report(&mut self, report: SessionStateReport) {
+    fn on_report(&mut self, report: PostgresSessionStateReport) {
         let before = self.server.report.replace(report).unwrap_or_default();
         let progress = &mut *self.progress;
         if matches!(

@@ -10,18 +10,18 @@ use bytes::Buf;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::PostgresConnection;
-use super::connection::PostgresLoginResult;
-use super::login::log_in;
+use super::client_startup::log_in;
+use super::connection::RetainedLoginParameters;
 use super::message::{peek, put, put_error};
 use super::session::{
     AttachedPostgresSession, BorrowedConnectionProtocolState, PostgresSession, SessionPhase,
     next_request,
 };
 use crate::buffered_connection::{BACKLOG_BYTES, BufferedConnection, MESSAGE_BYTES_MAX};
-use crate::client_login_verification::ServerLoginOutcome;
 use crate::client_registry::ConnectedClient;
-use crate::pool::{ConnectionLease, PoolKey, ServerDrainStatus};
+use crate::pool::{ConnectionLease, PoolKey, PooledServerAvailability};
 use crate::proxy_state::{LOGIN_WITHIN, ProtocolServerConnection, ProxyState};
+use crate::server_login_check::ServerLoginOutcome;
 use crate::session_error::{Result, SessionError};
 
 /// While a server drains, a pinned session gets this long to unpin. Many pins are short, such as the held cursor of Django's
@@ -113,9 +113,9 @@ pub(super) async fn serve(
 
 /// The login with which a client must go on, if a connection of its present one had another welcome than the client.
 fn other_login(
-    own: &ServerLoginOutcome<PostgresLoginResult>,
+    own: &ServerLoginOutcome<RetainedLoginParameters>,
     login: &PoolKey,
-    later: &ServerLoginOutcome<PostgresLoginResult>,
+    later: &ServerLoginOutcome<RetainedLoginParameters>,
 ) -> Result<Option<PoolKey>> {
     if later.greeting.identity != own.greeting.identity {
         return Err(SessionError::AccountReplaced);
@@ -166,7 +166,7 @@ async fn greet(
 ) -> Result<
     Option<(
         Arc<PoolKey>,
-        Arc<ServerLoginOutcome<PostgresLoginResult>>,
+        Arc<ServerLoginOutcome<RetainedLoginParameters>>,
         PostgresSession,
     )>,
 > {
@@ -213,10 +213,10 @@ async fn run(
     loop {
         let standing = server.standing();
         let connection = lease.connection();
-        if standing == ServerDrainStatus::Gone {
+        if standing == PooledServerAvailability::Gone {
             return Ok(SessionPhase::Running);
         }
-        let is_leaving = standing != ServerDrainStatus::Target;
+        let is_leaving = standing != PooledServerAvailability::Target;
         let mut attached = AttachedPostgresSession {
             session,
             server: &mut connection.state,
@@ -235,10 +235,10 @@ async fn run(
         lease.set_pin(progress.pin());
         let ends = async {
             if phase == SessionPhase::Pinned {
-                server.falls_to(ServerDrainStatus::Draining).await;
+                server.falls_to(PooledServerAvailability::Draining).await;
                 sleep_until(*pin_deadline.get_or_insert_with(|| Instant::now() + PIN_GRACE)).await;
             } else {
-                server.falls_to(ServerDrainStatus::Gone).await;
+                server.falls_to(PooledServerAvailability::Gone).await;
             }
         };
         let awaits_client =

@@ -10,7 +10,7 @@ use bytes::{Buf, BytesMut};
 use lru::LruCache;
 
 use super::message::{peek, put};
-use super::session_state_report::SessionStateReport;
+use super::session_state_report::PostgresSessionStateReport;
 use super::session_state_sql::{
     APPLICATION_NAME, INSPECTION, PostgresSessionSettings, custom_names, discard, restoration,
 };
@@ -37,7 +37,7 @@ pub(super) struct ServerSessionState {
     /// The server's prepared statements, each with the sequence number of its Parse.
     pub(super) statements: LruCache<StatementNameDigest, u64>,
     /// The server's last report. None if it lacks the module that sends them: its clients are then pinned.
-    pub(super) report: Option<SessionStateReport>,
+    pub(super) report: Option<PostgresSessionStateReport>,
     /// Whether the client has used a sequence since the connection's last reset.
     pub(super) has_lastval: bool,
     pub(super) has_temporary_schema: bool,
@@ -49,7 +49,7 @@ pub(super) struct ServerSessionState {
 impl ServerSessionState {
     pub(super) fn new(
         init_query: String,
-        report: Option<SessionStateReport>,
+        report: Option<PostgresSessionStateReport>,
     ) -> ServerSessionState {
         ServerSessionState {
             init_query,

@@ -7,7 +7,7 @@ pub(super) const ASK_FOR_REPORTS: &[u8] = b"quorate.reports_session\0on\0";
 
 /// Only a difference between two reports means something.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct SessionStateReport {
+pub(super) struct PostgresSessionStateReport {
     pub(super) settings_hash: u64,
     /// Counts the transactions that may have made an object, such as a lock or a temporary table.
     pub(super) objects: u64,
@@ -27,16 +27,16 @@ pub(super) enum LastvalResult {
     Value(i64),
 }
 
-impl SessionStateReport {
+impl PostgresSessionStateReport {
     /// Parses the body of a `ParameterStatus` message; none for another parameter.
-    pub(super) fn parse(body: &[u8]) -> Option<SessionStateReport> {
+    pub(super) fn parse(body: &[u8]) -> Option<PostgresSessionStateReport> {
         let value = text(
             body.strip_prefix(b"quorate.session\0")?
                 .strip_suffix(b"\0")?,
         );
         let mut words = value.split(' ');
         let mut number = || words.next()?.parse().ok();
-        Some(SessionStateReport {
+        Some(PostgresSessionStateReport {
             settings_hash: number()?,
             objects: number()?,
             pins: number()?,

@@ -5,14 +5,14 @@ use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::login_defaults::LoginDefaults;
+use super::login_defaults::NonDefaultSessionSettings;
 use super::message::{VERSION_3, columns, peek, put, server_error};
 use super::scram::{ScramExchange, ScramKeyCache};
 use super::session::{
     AttachedPostgresSession, BorrowedConnectionProtocolState, PostgresSession, ServerSessionState,
     SessionPhase,
 };
-use super::session_state_report::SessionStateReport;
+use super::session_state_report::PostgresSessionStateReport;
 use super::statements::result_columns;
 use crate::buffered_connection::IoBuffers;
 use crate::field_cursor::{FieldCursor, text};
@@ -263,10 +263,10 @@ proptest! {
             prop_assert!(bytes.starts_with(message.whole) && message.whole.ends_with(message.body));
         }
         prop_assert!(result_columns(&bytes).map_or(true, |columns| columns.len() <= bytes.len()));
-        prop_assert!(LoginDefaults::default().add(&bytes).is_err() || columns::<4>(&bytes).is_ok());
+        prop_assert!(NonDefaultSessionSettings::default().add(&bytes).is_err() || columns::<4>(&bytes).is_ok());
         prop_assert!(server_error(&bytes).to_string().chars().count() <= bytes.len());
         let report = [b"quorate.session\0", &bytes[..], b"\0"].concat();
-        prop_assert!(SessionStateReport::parse(&report).is_none() || bytes.iter().filter(|byte| **byte == b' ').count() >= 4);
+        prop_assert!(PostgresSessionStateReport::parse(&report).is_none() || bytes.iter().filter(|byte| **byte == b' ').count() >= 4);
     }
 
     #[test]
@@ -281,7 +281,7 @@ proptest! {
 
     #[test]
     fn no_startup_message_names_a_second_user(body in "((user|database|_pq_.|é|x)?\x00?){0,12}") {
-        if let Ok(startup) = super::login::parse_startup(VERSION_3, FieldCursor(body.as_bytes()), &mut BytesMut::new()) {
+        if let Ok(startup) = super::client_startup::parse_startup(VERSION_3, FieldCursor(body.as_bytes()), &mut BytesMut::new()) {
             prop_assert!(startup.login.options.split(|byte| *byte == 0).step_by(2).all(|name| name != b"user"));
         }
     }

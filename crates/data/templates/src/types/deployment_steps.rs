@@ -5,9 +5,9 @@ use quorate_wire::in_process_client::texts;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::api_request_builder::{ResourceApiIdentifiers, ResourceApiRequest, fill};
 use super::definitions::{ApiCallDefinition, DedicatedCallSetting, ResourceLifecycleDefinition};
 use super::dynamodb_tables;
-use super::request::{ResourceApiRequest, StackResourceIdentifiers, fill};
 use crate::error::{Result, bail};
 use crate::json_values::{differing, fields, is_off, is_same, items, set, take, text};
 
@@ -127,7 +127,7 @@ impl ResourceLifecycleDefinition {
     #[must_use]
     pub fn creation(
         &self,
-        identity: &StackResourceIdentifiers,
+        identity: &ResourceApiIdentifiers,
         wanted: &Value,
     ) -> ResourceApiCallStep {
         let mut applied = json!({});
@@ -157,7 +157,7 @@ impl ResourceLifecycleDefinition {
     /// `is_final`.
     pub fn next_step(
         &self,
-        identity: &StackResourceIdentifiers,
+        identity: &ResourceApiIdentifiers,
         applied: &Value,
         wanted: &Value,
         is_final: bool,
@@ -208,7 +208,7 @@ impl ResourceLifecycleDefinition {
     /// The next call that sets or changes a setting with calls of its own.
     fn next_part(
         &self,
-        identity: &StackResourceIdentifiers,
+        identity: &ResourceApiIdentifiers,
         applied: &Value,
         wanted: &Value,
     ) -> Result<Option<ResourceApiCallStep>> {
@@ -262,7 +262,7 @@ impl ResourceLifecycleDefinition {
 
     fn modification(
         &self,
-        identity: &StackResourceIdentifiers,
+        identity: &ResourceApiIdentifiers,
         applied: &Value,
         wanted: &Value,
     ) -> Result<Option<ResourceApiCallStep>> {

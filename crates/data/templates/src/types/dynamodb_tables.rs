@@ -3,8 +3,8 @@
 
 use serde_json::{Value, json};
 
+use super::api_request_builder::{ResourceApiIdentifiers, ResourceApiRequest};
 use super::deployment_steps::ResourceApiCallStep;
-use super::request::{ResourceApiRequest, StackResourceIdentifiers};
 use crate::error::{Result, bail};
 use crate::json_values::{
     children_mut, differing, fields, is_off, is_same, is_true, items, merge, set, take, text,
@@ -279,7 +279,7 @@ pub(super) fn check_update(applied: &Value, wanted: &Value) -> Result<()> {
 
 /// The next `UpdateTable` call towards the wanted settings: billing first, then one index at a time.
 pub(super) fn next_step(
-    identity: &StackResourceIdentifiers,
+    identity: &ResourceApiIdentifiers,
     applied: &Value,
     wanted: &Value,
     is_final: bool,

@@ -6,16 +6,16 @@ use quorate_wire::in_process_client::{at, texts};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::api_request_builder::{ResourceApiIdentifiers, ResourceApiRequest};
 use super::definitions::ResourceLifecycleDefinition;
 use super::property_rules::{PropertyEqualityRule, PropertyUpdateRules, is_secret};
-use super::request::{ResourceApiRequest, StackResourceIdentifiers};
 use crate::json_values::{fields, is_off, is_same, items, merge, set, text};
 
 const PENDING: &str = "PendingModifiedValues";
 
 /// A service's answers about a resource.
 #[derive(Debug, Clone, Default)]
-pub struct DescribeResourceResponses {
+pub struct DriftCheckDescribeResponses {
     /// The resource's description.
     pub description: Value,
     /// The answers of further calls, by the setting that they show.
@@ -42,11 +42,11 @@ pub struct ResourceDriftReport {
     pub differences: Vec<PropertyDrift>,
 }
 
-impl DescribeResourceResponses {
+impl DriftCheckDescribeResponses {
     /// A resource of which only the description was read.
     #[must_use]
-    pub fn described(description: Value) -> DescribeResourceResponses {
-        DescribeResourceResponses {
+    pub fn described(description: Value) -> DriftCheckDescribeResponses {
+        DriftCheckDescribeResponses {
             description,
             answers: BTreeMap::new(),
         }
@@ -54,7 +54,7 @@ impl DescribeResourceResponses {
 
     /// Counts the changes that wait for the maintenance window as made.
     #[must_use]
-    pub fn with_pending_changes(mut self) -> DescribeResourceResponses {
+    pub fn with_pending_changes(mut self) -> DriftCheckDescribeResponses {
         let pending = self.pending().clone();
         merge(&mut self.description, &pending);
         self
@@ -71,7 +71,7 @@ impl ResourceLifecycleDefinition {
     #[must_use]
     pub fn further_readings(
         &self,
-        identity: &StackResourceIdentifiers,
+        identity: &ResourceApiIdentifiers,
         settings: &Value,
     ) -> Vec<(String, ResourceApiRequest)> {
         let reading = |(name, rule): (&String, &PropertyUpdateRules)| {
@@ -86,7 +86,7 @@ impl ResourceLifecycleDefinition {
         &self,
         name: &str,
         like: &Value,
-        live: &DescribeResourceResponses,
+        live: &DriftCheckDescribeResponses,
     ) -> Option<Value> {
         let rule = self.rule(name);
         if rule.is_opaque || is_secret(name) || self.passive.contains(name) {
@@ -151,7 +151,7 @@ impl ResourceLifecycleDefinition {
 
     /// Whether a resource that can still be described is deleted, or waits for that.
     #[must_use]
-    pub fn is_deleted(&self, live: &DescribeResourceResponses) -> bool {
+    pub fn is_deleted(&self, live: &DriftCheckDescribeResponses) -> bool {
         let description = &live.description;
         self.lingers
             && (description["KeyState"] == "PendingDeletion"
@@ -163,7 +163,7 @@ impl ResourceLifecycleDefinition {
         &self,
         name: &str,
         value: &Value,
-        live: &DescribeResourceResponses,
+        live: &DriftCheckDescribeResponses,
     ) -> Option<bool> {
         let actual = self.live_value(name, value, live)?;
         Some(differences(self.rule(name), name, value, &actual).is_empty())
@@ -175,7 +175,7 @@ impl ResourceLifecycleDefinition {
         &self,
         before: &Value,
         after: &Value,
-        live: &DescribeResourceResponses,
+        live: &DriftCheckDescribeResponses,
     ) -> bool {
         let changed = crate::json_values::differing(before, after);
         let known = Vec::from_iter(changed.filter_map(|name| self.has(name, &after[name], live)));
@@ -187,7 +187,7 @@ impl ResourceLifecycleDefinition {
     pub fn compare(
         &self,
         settings: &Value,
-        live: &DescribeResourceResponses,
+        live: &DriftCheckDescribeResponses,
     ) -> ResourceDriftReport {
         let enforced = self.all_parts().filter(|part| part.unset.is_some());
         let enforced = (enforced.map(|part| part.setting.as_str()))

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{
-    DescribeResourceResponses, ResourceLifecycleDefinition, RollbackSettingValues,
-    StackResourceIdentifiers,
+    DriftCheckDescribeResponses, ResourceApiIdentifiers, ResourceLifecycleDefinition,
+    RollbackSettingValues,
 };
 
 fn of(kind: &str) -> &'static ResourceLifecycleDefinition {
@@ -23,7 +23,7 @@ fn calls(
     let mut all = Vec::new();
     while let Some(step) = own
         .next_step(
-            &StackResourceIdentifiers::default(),
+            &ResourceApiIdentifiers::default(),
             &applied,
             wanted,
             is_final,
@@ -142,7 +142,7 @@ fn a_rollback_keeps_an_upgrade_with_its_parameter_group_and_puts_back_the_rest()
     let former = own.read_before_update(
         &mut stable.clone(),
         &wanted,
-        DescribeResourceResponses::described(live),
+        DriftCheckDescribeResponses::described(live),
     );
     let target = own.rollback_target(&wanted, &stable, &former);
     assert_eq!(
@@ -165,7 +165,7 @@ fn a_rollback_keeps_an_upgrade_with_its_parameter_group_and_puts_back_the_rest()
 fn a_change_counts_as_made_only_if_the_resource_shows_it() {
     let own = of("RDS::DBInstance");
     let live =
-        |class: &str| DescribeResourceResponses::described(json!({ "DBInstanceClass": class }));
+        |class: &str| DriftCheckDescribeResponses::described(json!({ "DBInstanceClass": class }));
     let [before, after] = ["small", "large"].map(|class| json!({ "DBInstanceClass": class }));
     let former = RollbackSettingValues::from([("DBInstanceClass".into(), json!("small"))]);
     for (class, is_made) in [("small", false), ("large", true)] {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::definitions::ResourceLifecycleDefinition;
 use super::dynamodb_tables;
-use super::live_settings::DescribeResourceResponses;
+use super::live_settings::DriftCheckDescribeResponses;
 use crate::error::{Result, bail};
 use crate::json_values::{differing, fields, is_off, is_same, is_true, items, set, text};
 
@@ -18,7 +18,7 @@ pub type RollbackSettingValues = BTreeMap<String, Value>;
 
 /// The aim of a resource's rollback.
 #[derive(Debug, Clone, PartialEq)]
-pub struct RollbackTarget {
+pub struct ResourceRollbackSettings {
     /// The settings to apply.
     pub wanted: Value,
     /// The settings that cannot be put back, with the values that they keep.
@@ -110,7 +110,7 @@ impl ResourceLifecycleDefinition {
         &self,
         applied: &mut Value,
         wanted: &Value,
-        live: DescribeResourceResponses,
+        live: DriftCheckDescribeResponses,
     ) -> RollbackSettingValues {
         if self.api == "dynamodb" {
             dynamodb_tables::forget_deleted_indexes(applied, &live.description);
@@ -153,7 +153,7 @@ impl ResourceLifecycleDefinition {
         &self,
         former: &'a RollbackSettingValues,
         wanted: &Value,
-        live: &DescribeResourceResponses,
+        live: &DriftCheckDescribeResponses,
     ) -> Option<&'a String> {
         let is_abandoned = |(name, old): &(&String, &Value)| {
             self.rule(name).is_verified
@@ -172,7 +172,7 @@ impl ResourceLifecycleDefinition {
         applied: &Value,
         stable: &Value,
         former: &RollbackSettingValues,
-    ) -> RollbackTarget {
+    ) -> ResourceRollbackSettings {
         let mut wanted = stable.clone();
         for (name, value) in former.iter().filter(|(_, value)| !value.is_null()) {
             set(&mut wanted, name, value.clone());
@@ -206,7 +206,7 @@ impl ResourceLifecycleDefinition {
                 kept.insert(name, value.clone());
             }
         }
-        RollbackTarget { wanted, kept }
+        ResourceRollbackSettings { wanted, kept }
     }
 
     /// The part of an engine's version that its parameter groups are made for.
@@ -221,7 +221,12 @@ impl ResourceLifecycleDefinition {
     }
 
     /// Counts the stable template's settings as applied after a rollback, so that the next update sends only its own changes.
-    pub fn end_rollback(&self, applied: &mut Value, target: &RollbackTarget, stable: &Value) {
+    pub fn end_rollback(
+        &self,
+        applied: &mut Value,
+        target: &ResourceRollbackSettings,
+        stable: &Value,
+    ) {
         for name in differing(&target.wanted, stable) {
             if is_same(&applied[name], &target.wanted[name]) {
                 set(applied, name, stable[name].clone());

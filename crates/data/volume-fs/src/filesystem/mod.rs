@@ -14,6 +14,6 @@ mod sync;
 pub use attributes::AttributeChanges;
 pub use fallocate_and_seek::{FallocateMode, SeekTarget};
 pub use folder_listing::ListedDirEntry;
-pub use namespace::FileOwner;
+pub use namespace::NewFileOwner;
 pub use namespace::RenameMode;
 pub use open_and_commit::{FileSystem, FsUsageStats};

@@ -16,7 +16,7 @@ const SET_GROUP: u32 = 0o2000;
 
 /// The owner of a new file or folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FileOwner {
+pub struct NewFileOwner {
     /// The owner's user id.
     pub uid: u32,
     /// The owner's group id.
@@ -83,7 +83,7 @@ impl FileSystem {
         name: &[u8],
         mode: u32,
         rdev: u32,
-        owner: FileOwner,
+        owner: NewFileOwner,
     ) -> Result<FileAttributes, FsError> {
         self.shared.change(|state, unit, now| {
             let ino = state.make(unit, (parent.0, name), file_mode(mode), owner, now)?;
@@ -102,7 +102,7 @@ impl FileSystem {
         parent: Ino,
         name: &[u8],
         mode: u32,
-        owner: FileOwner,
+        owner: NewFileOwner,
     ) -> Result<FileAttributes, FsError> {
         self.make(parent, name, folder_mode(mode), 0, owner)
     }
@@ -116,7 +116,7 @@ impl FileSystem {
         parent: Ino,
         name: &[u8],
         target: &[u8],
-        owner: FileOwner,
+        owner: NewFileOwner,
     ) -> Result<FileAttributes, FsError> {
         if target.len() > TARGET_BYTES_MAX {
             return Err(FsError::NameTooLong);
@@ -241,7 +241,7 @@ impl FsMetadata {
         unit: &mut AtomicWriteBatch,
         (parent, name): (u64, &[u8]),
         mode: u32,
-        owner: FileOwner,
+        owner: NewFileOwner,
         now: i64,
     ) -> Result<u64, FsError> {
         self.check_new_name(parent, name)?;

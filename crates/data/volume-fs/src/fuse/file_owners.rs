@@ -4,7 +4,7 @@ use fuser::FileAttr;
 
 use super::serve::FuseServer;
 use super::translate::attr;
-use crate::filesystem::FileOwner;
+use crate::filesystem::NewFileOwner;
 use crate::inode::FileAttributes;
 
 impl FuseServer {
@@ -15,8 +15,8 @@ impl FuseServer {
         }
     }
 
-    pub(super) fn stored_owner(&self, owner: fuser::Owner) -> FileOwner {
-        FileOwner {
+    pub(super) fn stored_owner(&self, owner: fuser::Owner) -> NewFileOwner {
+        NewFileOwner {
             uid: self.stored_uid(owner.uid),
             gid: owner.gid,
         }

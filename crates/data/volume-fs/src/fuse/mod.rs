@@ -9,7 +9,7 @@ mod options;
 mod prefetch;
 mod serve;
 mod translate;
-mod unmount_watchdog;
+mod unmount_on_kill;
 
 pub use mount::{MountError, MountedFileSystem, force_unmount, force_unmount_below, mount};
 pub use mount_support::{MountUnsupportedReason, supported};

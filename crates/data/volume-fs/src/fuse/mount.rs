@@ -18,7 +18,7 @@ use super::kernel_features::REQUEST_BYTES_MAX;
 use super::mount_support::{DEVICE, MountUnsupportedReason, supported};
 use super::options::MountOptions;
 use super::serve::FuseServer;
-use super::unmount_watchdog::{UnmountWatchdog, lock_out_janitors};
+use super::unmount_on_kill::{UnmountOnExitHelper, lock_out_janitors};
 use crate::error::FsError;
 use crate::filesystem::FileSystem;
 
@@ -49,7 +49,7 @@ pub struct MountedFileSystem {
     source: String,
     file_system: Arc<FileSystem>,
     session: Option<BackgroundSession>,
-    _janitor: UnmountWatchdog,
+    _janitor: UnmountOnExitHelper,
 }
 
 /// Mounts a file system. A dead mount at the mount point is removed first.
@@ -73,7 +73,7 @@ pub fn mount(
     let name = options.name.replace(|c| !plain(c), "-");
     let source = format!("{name}:{}.{number}", std::process::id());
     let config = config(options, &source, file_system.is_read_only());
-    let janitor = UnmountWatchdog::start(&mountpoint, &source).map_err(refused)?;
+    let janitor = UnmountOnExitHelper::start(&mountpoint, &source).map_err(refused)?;
     let session = if geteuid().is_root() {
         mount_as_root(server, &mountpoint, &source, &config)
     } else {

@@ -10,5 +10,5 @@ mod promotion;
 mod sharing_rules;
 mod snapshot_switch;
 
-pub use sharing_rules::{FileSharingRules, RedundantWriteRule, SnapshotSwitchError};
+pub use sharing_rules::{FileSharingRules, ReaderWriteRedundancyRule, SnapshotSwitchError};
 pub use snapshot_switch::ReaderFileSystem;

@@ -1,6 +1,6 @@
 //! Maps an Aurora reader instance's pages to the volume's pages that hold the same file blocks.
 
-use super::sharing_rules::{FileSharingRules, RedundantWriteRule};
+use super::sharing_rules::{FileSharingRules, ReaderWriteRedundancyRule};
 use crate::inode::ROOT;
 use crate::metadata::FsMetadata;
 use crate::page_allocator::PageRun;
@@ -40,12 +40,12 @@ impl ReaderToVolumePageMap {
         found
     }
 
-    fn add(&mut self, first: u64, to: PageRun, kind: RedundantWriteRule) {
+    fn add(&mut self, first: u64, to: PageRun, kind: ReaderWriteRedundancyRule) {
         self.all.insert(first, to);
         match kind {
-            RedundantWriteRule::Log => self.of_log.insert(first, to),
-            RedundantWriteRule::Versioned => self.of_versioned.insert(first, to),
-            RedundantWriteRule::Plain => {}
+            ReaderWriteRedundancyRule::Log => self.of_log.insert(first, to),
+            ReaderWriteRedundancyRule::Versioned => self.of_versioned.insert(first, to),
+            ReaderWriteRedundancyRule::Plain => {}
         }
     }
 }
@@ -55,7 +55,7 @@ impl ReaderToVolumePageMap {
 pub(super) fn shared_files(
     state: &FsMetadata,
     sharing: &FileSharingRules,
-) -> Vec<(String, u64, RedundantWriteRule)> {
+) -> Vec<(String, u64, ReaderWriteRedundancyRule)> {
     let mut files = Vec::new();
     let mut folders = vec![(String::new(), ROOT)];
     while let Some((prefix, folder)) = folders.pop() {

@@ -4,7 +4,7 @@
 //! valid. Shared blocks stay where they are. A crash leaves the former writer's files or the reader's, never a mixture.
 //!
 //! The reader's locally written pages that have a matching block in the volume are written back in the background. Until then the
-//! volume has the former writer's version of them, from which the engine's recovery can rebuild them. `overlay::EngineCheckpointLocation` keeps
+//! volume has the former writer's version of them, from which the engine's recovery can rebuild them. `overlay::ProtectedCheckpointBytes` keeps
 //! that true.
 
 use std::collections::BTreeMap;
@@ -16,13 +16,13 @@ use quorate_volume::protocol::PageId;
 use quorate_volume::{ConsistencyPointFlag, PageDevice};
 
 use super::page_mapping::{ReaderToVolumePageMap, pages_in_use, shared_files};
-use super::sharing_rules::{RedundantWriteRule, SnapshotSwitchError};
+use super::sharing_rules::{ReaderWriteRedundancyRule, SnapshotSwitchError};
 use super::snapshot_switch::{BATCH_PAGES, ReaderFileSystem};
 use crate::block_mapping::orphan;
 use crate::error::FsError;
 use crate::filesystem::FileSystem;
 use crate::metadata::FsMetadata;
-use crate::overlay::{EngineCheckpointLocation, OverlayBaseLayer};
+use crate::overlay::{OverlayBaseLayer, ProtectedCheckpointBytes};
 use crate::page_allocator::PageRun;
 use crate::page_range_map::PageRangeMap;
 use crate::write_batch::{AtomicWriteBatch, zeros};
@@ -47,7 +47,7 @@ impl ReaderFileSystem {
         let shared = &self.files.shared;
         let (mut ours, theirs) = (shared.lock_to_write()?, volume.shared.lock());
         let mut logs = shared_files(&theirs, &self.sharing);
-        logs.retain(|(_, _, kind)| *kind == RedundantWriteRule::Log);
+        logs.retain(|(_, _, kind)| *kind == ReaderWriteRedundancyRule::Log);
         shared.apply(&mut ours, |ours, unit, _| {
             logs.iter()
                 .try_for_each(|(path, ino, _)| ours.make_like(unit, path, &theirs, *ino))
@@ -92,7 +92,7 @@ impl ReaderFileSystem {
             .find(self.sharing.checkpoint_file)
             .ok_or(FsError::NotFound)?;
         let (page, _) = next.inode(file)?.extents.find(0).ok_or(FsError::NotFound)?;
-        let checkpoint = EngineCheckpointLocation {
+        let checkpoint = ProtectedCheckpointBytes {
             page: PageId(page),
             bytes: self.sharing.checkpoint_bytes.clone(),
         };

@@ -10,8 +10,8 @@ use crate::error::FsError;
 #[derive(Clone)]
 pub struct FileSharingRules {
     /// Classifies a file that the reader instance shares with the volume, by path; none if the file is private to the reader.
-    pub kind_of: fn(&str) -> Option<RedundantWriteRule>,
-    /// Reads the version (page LSN) of a [`RedundantWriteRule::Versioned`] page, if it has one.
+    pub kind_of: fn(&str) -> Option<ReaderWriteRedundancyRule>,
+    /// Reads the version (page LSN) of a [`ReaderWriteRedundancyRule::Versioned`] page, if it has one.
     pub version_of: fn(&[u8]) -> Option<u64>,
     /// The database's file that records where crash recovery starts. A reader does not share it with the volume, and it is written
     /// in place.
@@ -22,7 +22,7 @@ pub struct FileSharingRules {
 
 /// The rule that decides when a reader instance's local write to a file is redundant, because the volume has it too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RedundantWriteRule {
+pub enum ReaderWriteRedundancyRule {
     /// The database's WAL. A reader instance only writes log data that the volume already has.
     Log,
     /// A reader's page is redundant once the volume's page has the same version (page LSN) or a later one.

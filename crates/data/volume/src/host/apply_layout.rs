@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::host::hosted_segment::HostedSegment;
-use crate::host::segment_clone::CloneOrigin;
-use crate::host::segment_host::{SegmentHost, SegmentHostError};
+use crate::host::segment_clone::SegmentCloneSource;
+use crate::host::segment_host::{SegmentHost, SegmentHostOpenError};
 use crate::protocol::{GroupIndex, SegmentId};
-use crate::segment_placement::{ProtectionGroupSegments, VolumeLayout};
-use crate::store::{StoreLogEntry, StoreLogPosition};
+use crate::segment_layout::{ProtectionGroupSegments, VolumeSegmentLayout};
+use crate::store::{AppendedLogEnd, StoreLogEntry};
 
 /// How a segment that a layout places on this node is initialized.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,20 +17,20 @@ pub enum SegmentInitMode {
     /// The segment starts empty.
     Empty,
     /// The segment starts as a clone of another volume's segment on this node.
-    Fork(CloneOrigin),
+    Fork(SegmentCloneSource),
 }
 
 impl SegmentHost {
     /// Whether applying this layout (`arrange`) would remove a segment from this node. If so, the caller must use the newest
     /// layout: an old one omits copies that were created since.
     #[must_use]
-    pub fn removes_some(&self, layout: &VolumeLayout) -> bool {
+    pub fn removes_some(&self, layout: &VolumeSegmentLayout) -> bool {
         let segments = self.store.segments();
         segments.iter().any(|s| self.is_replaced(layout, s))
     }
 
     /// Whether a layout includes the segment's group, but no longer assigns the segment to this node.
-    fn is_replaced(&self, layout: &VolumeLayout, segment: &SegmentId) -> bool {
+    fn is_replaced(&self, layout: &VolumeSegmentLayout, segment: &SegmentId) -> bool {
         let group = layout.groups.get(&segment.group);
         let is_here = |group: &ProtectionGroupSegments| {
             let place = group.places.get(&segment.copy);
@@ -50,9 +50,9 @@ impl SegmentHost {
     /// When log or pages cannot be written.
     pub async fn arrange(
         &self,
-        layout: &VolumeLayout,
+        layout: &VolumeSegmentLayout,
         birth: impl Fn(GroupIndex, u32) -> SegmentInitMode,
-    ) -> Result<Vec<SegmentId>, SegmentHostError> {
+    ) -> Result<Vec<SegmentId>, SegmentHostOpenError> {
         let mut made = Vec::new();
         let mut last = None;
         let mut replaced = self.store.segments();
@@ -93,14 +93,14 @@ impl SegmentHost {
     /// Records the placement of a protection group's copies. False when a newer layout of it was seen.
     fn take_layout(
         &self,
-        layout: &VolumeLayout,
+        layout: &VolumeSegmentLayout,
         index: GroupIndex,
         group: &ProtectionGroupSegments,
     ) -> bool {
         let mut layouts = self.layouts.write().expect("no holder panics");
         let known = layouts
             .entry(layout.volume.clone())
-            .or_insert_with(|| VolumeLayout {
+            .or_insert_with(|| VolumeSegmentLayout {
                 groups: BTreeMap::new(),
                 ..layout.clone()
             });
@@ -113,7 +113,7 @@ impl SegmentHost {
     }
 
     /// Starts serving a segment that was created on disk.
-    fn serve(&self, segment: &SegmentId) -> Result<(), SegmentHostError> {
+    fn serve(&self, segment: &SegmentId) -> Result<(), SegmentHostOpenError> {
         let mut cells = self.cells.write().expect("no holder panics");
         if cells.contains_key(segment) {
             return Ok(());
@@ -135,10 +135,10 @@ impl SegmentHost {
     pub(super) fn make(
         &self,
         segment: &SegmentId,
-        layout: &VolumeLayout,
-    ) -> Result<StoreLogPosition, SegmentHostError> {
+        layout: &VolumeSegmentLayout,
+    ) -> Result<AppendedLogEnd, SegmentHostOpenError> {
         if self.store.has(segment) {
-            return Ok(StoreLogPosition::default());
+            return Ok(AppendedLogEnd::default());
         }
         let create = StoreLogEntry::Create {
             segment: segment.clone(),
@@ -149,10 +149,10 @@ impl SegmentHost {
 
     fn remove_replaced(
         &self,
-        layout: &VolumeLayout,
+        layout: &VolumeSegmentLayout,
         group: GroupIndex,
         replaced: &[SegmentId],
-    ) -> Result<(), SegmentHostError> {
+    ) -> Result<(), SegmentHostOpenError> {
         let is_gone =
             |segment: &SegmentId| segment.group == group && self.is_replaced(layout, segment);
         let mut cells = self.cells.write().expect("no holder panics");

@@ -10,8 +10,8 @@ use quorate_base::BoxedFuture;
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::rebuild::CALL_TIMEOUT;
 use crate::host::segment_host::SegmentHost;
-use crate::protocol::{PageMaterializationAction, SegmentId};
-use crate::segment_placement::SegmentNodeAddress;
+use crate::protocol::{SegmentId, SegmentPageSourceDecision};
+use crate::segment_layout::SegmentNodeAddress;
 use crate::segment_rpc::{
     PULL, PulledRecords, RecordPullRequest, RecordPullResponse, SegmentRpcError,
 };
@@ -31,7 +31,7 @@ impl SegmentHost {
         Box::pin(async move {
             loop {
                 for cell in self.cells() {
-                    let lacks_pages = self.pages_duty(&cell.id) == PageMaterializationAction::Fetch;
+                    let lacks_pages = self.pages_duty(&cell.id) == SegmentPageSourceDecision::Fetch;
                     let mut state = cell.lock();
                     let lacks =
                         state.trouble.is_none() && (lacks_pages || state.core.lacks_records());
@@ -58,7 +58,7 @@ impl SegmentHost {
                 // Retry with the full timeout: the only peer that has the records may be slow.
                 sources = self.pull_records(&cell, CALL_TIMEOUT).await;
             }
-            if sources.is_empty() && self.pages_duty(&cell.id) == PageMaterializationAction::Fetch {
+            if sources.is_empty() && self.pages_duty(&cell.id) == SegmentPageSourceDecision::Fetch {
                 sources = self.peers(&cell.id);
             }
             if sources.is_empty() {

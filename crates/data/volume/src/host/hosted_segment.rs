@@ -13,7 +13,7 @@ use crate::protocol::{
 };
 use crate::segment_rpc::SegmentRpcError;
 use crate::store::{
-    SegmentAtStartup, SegmentStore, SegmentStoreError, StoreLogEntry, StoreLogPosition,
+    AppendedLogEnd, SegmentAtStartup, SegmentStore, SegmentStoreError, StoreLogEntry,
 };
 
 /// First byte of a stored state: its version.
@@ -38,7 +38,7 @@ pub(super) struct HostedSegment {
 pub(super) struct HostedSegmentState {
     pub(super) core: SegmentStateMachine,
     /// The position in the node's log that must be fsynced before a response may report the segment's state.
-    pub(super) handed: StoreLogPosition,
+    pub(super) handed: AppendedLogEnd,
     /// Coalescing is paused until this time, because a peer is copying pages.
     pub(super) pinned_until: Option<Instant>,
     /// Pages copied so far, while the segment is rebuilt from a peer.
@@ -95,13 +95,13 @@ impl HostedSegment {
         let core = SegmentStateMachine::restore(kept.state, found.coalesced_to, headers);
         let damaged = kept.damaged || found.damage.is_some();
         let id = found.segment.clone();
-        HostedSegment::with(id, core, StoreLogPosition::default(), trouble, damaged)
+        HostedSegment::with(id, core, AppendedLogEnd::default(), trouble, damaged)
     }
 
     fn with(
         id: SegmentId,
         core: SegmentStateMachine,
-        handed: StoreLogPosition,
+        handed: AppendedLogEnd,
         trouble: Option<String>,
         damaged: bool,
     ) -> Arc<HostedSegment> {

@@ -6,7 +6,7 @@ use crate::host::hosted_segment::disk;
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{Lsn, PageId};
 use crate::segment_rpc::{
-    ChangedPagesResponse, PageIdBatch, PageListRequest, PageListResponse, SegmentRpcError,
+    ChangedPagesResponse, PageIdListingResponse, PageListRequest, PageListResponse, SegmentRpcError,
 };
 
 /// Maximum pages listed in one response. They are encoded as ranges.
@@ -49,7 +49,7 @@ impl SegmentHost {
                 }
             }
             let runs = runs_of(&pages);
-            Ok((PageIdBatch { runs, next }, runs_of(&changed)))
+            Ok((PageIdListingResponse { runs, next }, runs_of(&changed)))
         });
         let listed = listing.await.expect("listing pages does not panic");
         listed.map_err(|e| disk(&e))

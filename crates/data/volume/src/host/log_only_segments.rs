@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{
-    PageHolderSegmentCandidate, PageMaterializationAction, SegmentId, SegmentPageCompleteness,
+    PageStorageCandidate, SegmentId, SegmentPageCompleteness, SegmentPageSourceDecision,
     decide_pages,
 };
 use crate::segment_rpc::SegmentRpcError;
@@ -18,13 +18,13 @@ impl SegmentHost {
         self.store.has_pages(segment)
     }
 
-    pub(super) fn pages_duty(&self, segment: &SegmentId) -> PageMaterializationAction {
+    pub(super) fn pages_duty(&self, segment: &SegmentId) -> SegmentPageSourceDecision {
         let cells: Vec<Arc<HostedSegment>> = {
             let cells = self.cells.read().expect("no holder panics");
             let of_group = cells.range(segment.sibling(0)..=segment.sibling(u32::MAX));
             of_group.map(|(_, cell)| cell.clone()).collect()
         };
-        let siblings: Vec<PageHolderSegmentCandidate> = cells
+        let siblings: Vec<PageStorageCandidate> = cells
             .iter()
             .filter_map(|cell| self.as_sibling(cell))
             .collect();
@@ -34,19 +34,19 @@ impl SegmentHost {
             .and_then(|layout| layout.groups.get(&segment.group));
         let stays = |copy| group.is_some_and(|group| group.membership.keeps(copy));
         let own = siblings.iter().find(|sibling| sibling.copy == segment.copy);
-        own.map_or(PageMaterializationAction::Wait, |own| {
+        own.map_or(SegmentPageSourceDecision::Wait, |own| {
             decide_pages(*own, &siblings, stays)
         })
     }
 
-    fn as_sibling(&self, cell: &HostedSegment) -> Option<PageHolderSegmentCandidate> {
+    fn as_sibling(&self, cell: &HostedSegment) -> Option<PageStorageCandidate> {
         let state = cell.lock();
         let pages = match state.filling {
             Some(_) => SegmentPageCompleteness::Filling,
             None if self.has_pages(&cell.id) => SegmentPageCompleteness::Whole,
             None => SegmentPageCompleteness::Absent,
         };
-        state.trouble.is_none().then(|| PageHolderSegmentCandidate {
+        state.trouble.is_none().then(|| PageStorageCandidate {
             copy: cell.id.copy,
             base: state.core.base(),
             pages,
@@ -63,7 +63,7 @@ impl SegmentHost {
             return Ok(cell);
         }
         match self.pages_duty(segment) {
-            PageMaterializationAction::RelyOn(page_holder) => {
+            SegmentPageSourceDecision::RelyOn(page_holder) => {
                 self.cell(&segment.sibling(page_holder.copy))
             }
             _ => Err(SegmentRpcError::Disk(String::from(
@@ -77,7 +77,7 @@ impl SegmentHost {
     pub(super) async fn rely_on(
         &self,
         cell: &Arc<HostedSegment>,
-        page_holder: PageHolderSegmentCandidate,
+        page_holder: PageStorageCandidate,
     ) -> Result<(), SegmentRpcError> {
         let has_pages = self.has_pages(&cell.id);
         if !has_pages && page_holder.base <= cell.lock().core.base() {

@@ -16,5 +16,5 @@ mod segment_clone;
 mod segment_host;
 
 pub use apply_layout::SegmentInitMode;
-pub use segment_clone::CloneOrigin;
-pub use segment_host::{SegmentHost, SegmentHostError};
+pub use segment_clone::SegmentCloneSource;
+pub use segment_host::{SegmentHost, SegmentHostOpenError};

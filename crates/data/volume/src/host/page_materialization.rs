@@ -9,7 +9,7 @@ use quorate_base::BoxedFuture;
 use crate::host::hosted_segment::HostedSegment;
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{
-    ChangesToPersist, Lsn, PageId, PageMaterializationAction, SegmentId, VolumeId,
+    ChangesToPersist, Lsn, PageId, SegmentId, SegmentPageSourceDecision, VolumeId,
 };
 use crate::store::{LsnsToRetain, SegmentStoreError};
 
@@ -52,7 +52,7 @@ impl SegmentHost {
                     let is_due = waiting >= COALESCE_BYTES || is_turn;
                     let relies = matches!(
                         self.pages_duty(&cell.id),
-                        PageMaterializationAction::RelyOn(_)
+                        SegmentPageSourceDecision::RelyOn(_)
                     );
                     if is_due || relies {
                         self.coalesce(&cell).await;
@@ -95,13 +95,13 @@ impl SegmentHost {
         }
         let _rebasing = cell.rebasing.lock().await;
         match self.pages_duty(&cell.id) {
-            PageMaterializationAction::Coalesce => self.coalesce_own(cell).await,
-            PageMaterializationAction::RelyOn(page_holder) => {
+            SegmentPageSourceDecision::Coalesce => self.coalesce_own(cell).await,
+            SegmentPageSourceDecision::RelyOn(page_holder) => {
                 if let Err(e) = self.rely_on(cell, page_holder).await {
                     tracing::error!(segment = %cell.id, error = %e, "records that are in pages could not be dropped");
                 }
             }
-            PageMaterializationAction::Fetch | PageMaterializationAction::Wait => {}
+            SegmentPageSourceDecision::Fetch | SegmentPageSourceDecision::Wait => {}
         }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::protocol::{Lsn, VolumeId};
-use crate::segment_rpc::{PinLsnRequest, PinnedDataKind};
+use crate::segment_rpc::{PinLsnRequest, PinRetentionScope};
 
 /// How long page versions stay retained for a read view that does not renew its request.
 pub(crate) const HELD_FOR: Duration = Duration::from_secs(60);
@@ -18,7 +18,7 @@ pub(super) struct PinnedLsns(Mutex<BTreeMap<(VolumeId, u64), PinnedLsn>>);
 
 struct PinnedLsn {
     at: Lsn,
-    keeps: PinnedDataKind,
+    keeps: PinRetentionScope,
     until: Instant,
 }
 
@@ -34,8 +34,8 @@ impl PinnedLsns {
                     until,
                 });
                 // A renewal asks only to retain pages, but must not end an earlier request to retain records.
-                if hold.keeps == PinnedDataKind::Records {
-                    held.keeps = PinnedDataKind::Records;
+                if hold.keeps == PinRetentionScope::Records {
+                    held.keeps = PinRetentionScope::Records;
                 }
                 (held.at, held.until) = (at, until);
             }
@@ -49,7 +49,7 @@ impl PinnedLsns {
         let held = self.held(volume);
         let of_records = held
             .iter()
-            .filter(|(_, keeps)| *keeps == PinnedDataKind::Records);
+            .filter(|(_, keeps)| *keeps == PinRetentionScope::Records);
         of_records.map(|(at, _)| *at).min()
     }
 
@@ -58,7 +58,7 @@ impl PinnedLsns {
         self.held(volume).into_iter().map(|(at, _)| at).collect()
     }
 
-    fn held(&self, volume: &VolumeId) -> Vec<(Lsn, PinnedDataKind)> {
+    fn held(&self, volume: &VolumeId) -> Vec<(Lsn, PinRetentionScope)> {
         let mut holds = self.0.lock().expect("no holder panics");
         let now = Instant::now();
         holds.retain(|_, held| held.until > now);

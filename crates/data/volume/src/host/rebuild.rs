@@ -6,10 +6,10 @@ use std::time::Duration;
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{
-    AnnouncedDurablePoint, ChangesToPersist, GossipPullMessage, Lsn, PageId,
-    PageMaterializationAction, SegmentId, TruncationHistory,
+    AnnouncedDurablePoint, ChangesToPersist, GossipPullMessage, Lsn, PageId, SegmentId,
+    SegmentPageSourceDecision, TruncationHistory,
 };
-use crate::segment_placement::SegmentNodeAddress;
+use crate::segment_layout::SegmentNodeAddress;
 use crate::segment_rpc::{
     COPY, CopiedPages, PULL, PageCopyRequest, PageCopyResponse, RecordPullRequest,
     RecordPullResponse, STATUS, SegmentRpcError, SegmentStatus,
@@ -31,7 +31,7 @@ impl SegmentHost {
         let _rebasing = cell.rebasing.lock().await;
         if matches!(
             self.pages_duty(&cell.id),
-            PageMaterializationAction::RelyOn(_) | PageMaterializationAction::Wait
+            SegmentPageSourceDecision::RelyOn(_) | SegmentPageSourceDecision::Wait
         ) {
             return false;
         }

@@ -13,7 +13,7 @@ use crate::segment_rpc::{
     AdoptTruncationsRequest, AppendAck, AppendRequest, PageReadRequest, PageReadResponse,
     SealRequest, SealResponse, SegmentReportRequest, SegmentRpcError,
 };
-use crate::store::{SegmentStoreError, StoreLogPosition};
+use crate::store::{AppendedLogEnd, SegmentStoreError};
 
 impl SegmentHost {
     /// Handles an append RPC. The work before the first await runs in the order in which the RPCs arrive.
@@ -48,7 +48,7 @@ impl SegmentHost {
         &self,
         segment: &SegmentId,
         to: &AppendRequest,
-    ) -> Result<(Lsn, StoreLogPosition), SegmentRpcError> {
+    ) -> Result<(Lsn, AppendedLogEnd), SegmentRpcError> {
         let cell = self.cell(segment)?;
         let mut state = cell.lock();
         let mut stored = state.healthy_core()?.append(&to.append)?;

@@ -1,21 +1,21 @@
 //! Creates a segment as a copy-on-write clone of another volume's segment on the same node.
 
 use crate::host::hosted_segment::{HostedSegment, disk};
-use crate::host::segment_host::{SegmentHost, SegmentHostError};
+use crate::host::segment_host::{SegmentHost, SegmentHostOpenError};
 use crate::protocol::{
     AnnouncedDurablePoint, Lsn, RedoRecord, SegmentId, SegmentProtocolState, SegmentStateMachine,
     TruncationHistory,
 };
-use crate::segment_placement::VolumeLayout;
-use crate::segment_rpc::{PinLsnRequest, PinnedDataKind, SegmentRpcError};
-use crate::store::{RecordsAfterLsn, SegmentStoreError, StoreLogEntry, StoreLogPosition};
+use crate::segment_layout::VolumeSegmentLayout;
+use crate::segment_rpc::{PinLsnRequest, PinRetentionScope, SegmentRpcError};
+use crate::store::{AppendedLogEnd, RecordsAfterLsn, SegmentStoreError, StoreLogEntry};
 
 /// Maximum bytes of a source segment's records that cloning copies in one append.
 const RECORDS_BYTES_MAX: usize = 4 << 20;
 
 /// The source and LSN from which a segment is cloned.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CloneOrigin {
+pub struct SegmentCloneSource {
     /// The segment to clone, which is on the same node.
     pub source: SegmentId,
     /// The clone point: a durable LSN (VDL) of the source volume, and the group's last record at or below it.
@@ -28,7 +28,7 @@ pub struct CloneOrigin {
 }
 
 /// The state of a clone's source segment: the LSN up to which its pages are coalesced, and its log truncations.
-struct CloneSourceState {
+struct CloneSourceLogState {
     base: Lsn,
     history: TruncationHistory,
 }
@@ -38,11 +38,11 @@ impl SegmentHost {
     pub(super) async fn make_fork(
         &self,
         segment: &SegmentId,
-        fork: &CloneOrigin,
-        layout: &VolumeLayout,
-    ) -> Result<Option<StoreLogPosition>, SegmentHostError> {
+        fork: &SegmentCloneSource,
+        layout: &VolumeSegmentLayout,
+    ) -> Result<Option<AppendedLogEnd>, SegmentHostOpenError> {
         if self.is_forked(segment)? {
-            return Ok(Some(StoreLogPosition::default()));
+            return Ok(Some(AppendedLogEnd::default()));
         }
         if fork.complete.tail == Lsn(0) {
             return Ok(Some(self.make(segment, layout)?));
@@ -61,7 +61,7 @@ impl SegmentHost {
     }
 
     /// Whether a segment's cloning has completed. Its state is written last, and so marks completion.
-    fn is_forked(&self, segment: &SegmentId) -> Result<bool, SegmentHostError> {
+    fn is_forked(&self, segment: &SegmentId) -> Result<bool, SegmentHostOpenError> {
         let is_there = self.store.has(segment);
         Ok(is_there && self.store.found(segment)?.state.is_some())
     }
@@ -77,16 +77,16 @@ impl SegmentHost {
     async fn try_fork(
         &self,
         segment: &SegmentId,
-        fork: &CloneOrigin,
-        layout: &VolumeLayout,
-    ) -> Result<StoreLogPosition, SegmentRpcError> {
+        fork: &SegmentCloneSource,
+        layout: &VolumeSegmentLayout,
+    ) -> Result<AppendedLogEnd, SegmentRpcError> {
         let _hurry = self.store.suspend_throttling();
         let tail = fork.complete.tail;
         self.holds.take(PinLsnRequest {
             volume: fork.source.volume.clone(),
             view: fork.view,
             at: Some(fork.complete.vdl),
-            keeps: PinnedDataKind::Records,
+            keeps: PinRetentionScope::Records,
         });
         // A clone shares its source's coalesced pages, and copies the remaining log records.
         let is_log_only = !self.has_pages(&fork.source) && self.has_forked_sibling(segment);
@@ -95,7 +95,7 @@ impl SegmentHost {
         } else {
             self.page_holder(&fork.source)?
         };
-        let fork = &CloneOrigin {
+        let fork = &SegmentCloneSource {
             source: cell.id.clone(),
             ..fork.clone()
         };
@@ -148,7 +148,10 @@ impl SegmentHost {
     }
 
     /// Checks that the source segment has all records up to the clone point, and nothing newer in its pages.
-    fn find_source(&self, fork: &CloneOrigin) -> Result<CloneSourceState, SegmentRpcError> {
+    fn find_source(
+        &self,
+        fork: &SegmentCloneSource,
+    ) -> Result<CloneSourceLogState, SegmentRpcError> {
         let AnnouncedDurablePoint { vdl, tail } = fork.complete;
         let cell = self.cell(&fork.source)?;
         let mut state = cell.lock();
@@ -163,7 +166,7 @@ impl SegmentHost {
         if core.base() > tail {
             return Err(SegmentRpcError::TooOld);
         }
-        Ok(CloneSourceState {
+        Ok(CloneSourceLogState {
             base: core.base(),
             history: core.state().history.up_to(vdl),
         })
@@ -173,7 +176,7 @@ impl SegmentHost {
     async fn begin_anew(
         &self,
         segment: &SegmentId,
-        layout: &VolumeLayout,
+        layout: &VolumeSegmentLayout,
     ) -> Result<(), SegmentRpcError> {
         let left = self.cell(segment).ok();
         if let Some(cell) = left {

@@ -14,7 +14,7 @@ use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::pinned_lsns::PinnedLsns;
 use crate::protocol::{SegmentId, VolumeId};
-use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
+use crate::segment_layout::{SegmentNodeAddress, VolumeSegmentLayout};
 use crate::segment_rpc::{
     ADOPT, APPEND, AdoptTruncationsRequest, AppendRequest, COPY, HOLD, IS_UNVERIFIED, LIST,
     LIST_CHANGES, LastRecordRequest, LsnTimestampsRequest, PULL, PageCopyRequest, PageListRequest,
@@ -27,7 +27,7 @@ use crate::store::{
 
 /// Why a node cannot hold segments.
 #[derive(Debug, thiserror::Error)]
-pub enum SegmentHostError {
+pub enum SegmentHostOpenError {
     /// The node's log or page store cannot be opened.
     #[error("the segments of this node cannot be opened: {0}")]
     Store(#[from] SegmentStoreError),
@@ -39,7 +39,7 @@ pub struct SegmentHost {
     pub(super) caller: Arc<RpcClient>,
     pub(super) own: NodeId,
     pub(super) cells: RwLock<BTreeMap<SegmentId, Arc<HostedSegment>>>,
-    pub(super) layouts: RwLock<BTreeMap<VolumeId, VolumeLayout>>,
+    pub(super) layouts: RwLock<BTreeMap<VolumeId, VolumeSegmentLayout>>,
     pub(super) holds: PinnedLsns,
     /// Segments that were created on this node, but whose data is missing.
     pub(super) lost: Mutex<BTreeSet<SegmentId>>,
@@ -57,7 +57,7 @@ impl SegmentHost {
         own: NodeId,
         caller: Arc<RpcClient>,
         options: SegmentStoreOptions,
-    ) -> Result<Arc<SegmentHost>, SegmentHostError> {
+    ) -> Result<Arc<SegmentHost>, SegmentHostOpenError> {
         let (store, found) = SegmentStore::open(folder, options)?;
         for segment in found.iter().filter(|found| found.damage.is_some()) {
             tracing::warn!(segment = %segment.segment, damage = ?segment.damage, "a segment's log is damaged");
@@ -89,90 +89,64 @@ impl SegmentHost {
             },
         );
         let host = self.clone();
-        router.on(SEAL, move |_: AuthenticatedRpcCaller, of: SealRequest| {
-            host.clone().seal(of)
+        router.on(SEAL, move |_, of: SealRequest| host.clone().seal(of));
+        let host = self.clone();
+        router.on(IS_UNVERIFIED, move |_, segment: SegmentId| {
+            let is_unverified = host
+                .cell(&segment)
+                .is_ok_and(|cell| cell.lock().is_unverified);
+            async move { Ok(is_unverified) }
         });
         let host = self.clone();
-        router.on(
-            IS_UNVERIFIED,
-            move |_: AuthenticatedRpcCaller, segment: SegmentId| {
-                let is_unverified = host
-                    .cell(&segment)
-                    .is_ok_and(|cell| cell.lock().is_unverified);
-                async move { Ok(is_unverified) }
-            },
-        );
+        router.on(SURVEY, move |_, of: SegmentReportRequest| {
+            host.clone().survey(of)
+        });
         let host = self.clone();
-        router.on(
-            SURVEY,
-            move |_: AuthenticatedRpcCaller, of: SegmentReportRequest| host.clone().survey(of),
-        );
+        router.on(ADOPT, move |_, by: AdoptTruncationsRequest| {
+            host.clone().adopt(by)
+        });
         let host = self.clone();
-        router.on(
-            ADOPT,
-            move |_: AuthenticatedRpcCaller, by: AdoptTruncationsRequest| host.clone().adopt(by),
-        );
+        router.on(READ, move |_, from: PageReadRequest| {
+            host.clone().read(from)
+        });
         let host = self.clone();
-        router.on(
-            READ,
-            move |_: AuthenticatedRpcCaller, from: PageReadRequest| host.clone().read(from),
-        );
+        router.on(LIST, move |_, from: PageListRequest| {
+            host.clone().list(from)
+        });
         let host = self.clone();
-        router.on(
-            LIST,
-            move |_: AuthenticatedRpcCaller, from: PageListRequest| host.clone().list(from),
-        );
+        router.on(LIST_CHANGES, move |_, (from, since)| {
+            host.clone().list_changes(from, since)
+        });
         let host = self.clone();
-        router.on(
-            LIST_CHANGES,
-            move |_: AuthenticatedRpcCaller, (from, since)| host.clone().list_changes(from, since),
-        );
+        router.on(PULL, move |_, from: RecordPullRequest| {
+            host.clone().give_records(from)
+        });
         let host = self.clone();
-        router.on(
-            PULL,
-            move |_: AuthenticatedRpcCaller, from: RecordPullRequest| {
-                host.clone().give_records(from)
-            },
-        );
+        router.on(COPY, move |_, from: PageCopyRequest| {
+            host.clone().give_pages(from)
+        });
         let host = self.clone();
-        router.on(
-            COPY,
-            move |_: AuthenticatedRpcCaller, from: PageCopyRequest| host.clone().give_pages(from),
-        );
+        router.on(HOLD, move |_, hold: PinLsnRequest| {
+            host.holds.take(hold);
+            async { Ok(()) }
+        });
         let host = self.clone();
-        router.on(
-            HOLD,
-            move |_: AuthenticatedRpcCaller, hold: PinLsnRequest| {
-                host.holds.take(hold);
-                async { Ok(()) }
-            },
-        );
+        router.on(STATUS, move |_, segment: SegmentId| {
+            let status = host.status(&segment);
+            async move { Ok(status) }
+        });
         let host = self.clone();
-        router.on(
-            STATUS,
-            move |_: AuthenticatedRpcCaller, segment: SegmentId| {
-                let status = host.status(&segment);
-                async move { Ok(status) }
-            },
-        );
+        router.on(TAIL, move |_, at: LastRecordRequest| {
+            let tail = host.cell(&at.segment).ok();
+            let tail = tail.and_then(|cell| cell.lock().core.tail_at(at.lsn));
+            async move { Ok(tail) }
+        });
         let host = self.clone();
-        router.on(
-            TAIL,
-            move |_: AuthenticatedRpcCaller, at: LastRecordRequest| {
-                let tail = host.cell(&at.segment).ok();
-                let tail = tail.and_then(|cell| cell.lock().core.tail_at(at.lsn));
-                async move { Ok(tail) }
-            },
-        );
-        let host = self.clone();
-        router.on(
-            TIMES,
-            move |_: AuthenticatedRpcCaller, times: LsnTimestampsRequest| {
-                let cell = host.cell(&times.segment).ok();
-                let time_marks = cell.map(|cell| cell.lock().times.above(times.above));
-                async move { Ok(time_marks.unwrap_or_default()) }
-            },
-        );
+        router.on(TIMES, move |_, times: LsnTimestampsRequest| {
+            let cell = host.cell(&times.segment).ok();
+            let time_marks = cell.map(|cell| cell.lock().times.above(times.above));
+            async move { Ok(time_marks.unwrap_or_default()) }
+        });
     }
 
     pub(super) fn cell(&self, segment: &SegmentId) -> Result<Arc<HostedSegment>, SegmentRpcError> {
@@ -237,7 +211,7 @@ impl SegmentHost {
     ///
     /// # Errors
     /// When the log cannot be written.
-    pub fn forget(&self, volume: &VolumeId) -> Result<(), SegmentHostError> {
+    pub fn forget(&self, volume: &VolumeId) -> Result<(), SegmentHostOpenError> {
         let mut cells = self.cells.write().expect("no holder panics");
         self.lost
             .lock()

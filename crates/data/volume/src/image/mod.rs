@@ -1,7 +1,7 @@
 //! A volume's pages as they are at one LSN, copied: out of a view into files, out of files or a view into another volume.
 //!
 //! ```text
-//!  view ──► SnapshotPageReader ──► PageImageFileWriter ──► files
+//!  view ──► SnapshotPageReader ──► SnapshotPageFileWriter ──► files
 //!                    │                                       │
 //!                    └──► VolumePageImporter ◄── PageImageFileReader
 //!                                 └──► volume
@@ -14,7 +14,7 @@ mod page_id_ranges;
 mod page_importer;
 mod snapshot_page_reader;
 
-pub use page_file::{PageImageFileError, PageImageFileReader, PageImageFileWriter};
+pub use page_file::{PageImageFileReader, SnapshotPageFileError, SnapshotPageFileWriter};
 pub use page_id_ranges::PageIdRanges;
 pub use page_importer::VolumePageImporter;
 pub use snapshot_page_reader::SnapshotPageReader;

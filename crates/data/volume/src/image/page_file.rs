@@ -24,7 +24,7 @@ const PAGE_BYTES_MAX: u32 = 64 << 10;
 
 /// Why a file of pages cannot be read or written.
 #[derive(Debug, thiserror::Error)]
-pub enum PageImageFileError {
+pub enum SnapshotPageFileError {
     /// The file cannot be read or written.
     #[error("a file of pages: {0}")]
     Io(#[from] io::Error),
@@ -37,20 +37,23 @@ pub enum PageImageFileError {
 }
 
 /// Writes a file of pages.
-pub struct PageImageFileWriter<W> {
+pub struct SnapshotPageFileWriter<W> {
     out: W,
     sum: Xxh3,
     pages: u64,
     bytes: u64,
 }
 
-impl<W: Write> PageImageFileWriter<W> {
+impl<W: Write> SnapshotPageFileWriter<W> {
     /// Writes the header of a file of pages.
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn new(out: W, page_bytes: u32) -> Result<PageImageFileWriter<W>, PageImageFileError> {
-        let mut part = PageImageFileWriter {
+    pub fn new(
+        out: W,
+        page_bytes: u32,
+    ) -> Result<SnapshotPageFileWriter<W>, SnapshotPageFileError> {
+        let mut part = SnapshotPageFileWriter {
             out,
             sum: Xxh3::new(),
             pages: 0,
@@ -62,7 +65,7 @@ impl<W: Write> PageImageFileWriter<W> {
         Ok(part)
     }
 
-    fn add(&mut self, bytes: &[u8]) -> Result<(), PageImageFileError> {
+    fn add(&mut self, bytes: &[u8]) -> Result<(), SnapshotPageFileError> {
         self.sum.update(bytes);
         self.bytes += bytes.len() as u64;
         Ok(self.out.write_all(bytes)?)
@@ -72,7 +75,7 @@ impl<W: Write> PageImageFileWriter<W> {
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn put(&mut self, page: PageId, bytes: &[u8]) -> Result<(), PageImageFileError> {
+    pub fn put(&mut self, page: PageId, bytes: &[u8]) -> Result<(), SnapshotPageFileError> {
         let content = without_zeros(bytes);
         let length = u32::try_from(content.len()).expect("pages are small");
         self.add(&page.0.to_le_bytes())?;
@@ -98,7 +101,7 @@ impl<W: Write> PageImageFileWriter<W> {
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn finish(mut self) -> Result<W, PageImageFileError> {
+    pub fn finish(mut self) -> Result<W, SnapshotPageFileError> {
         self.add(&END.to_le_bytes())?;
         self.add(&0_u32.to_le_bytes())?;
         self.add(&self.pages.to_le_bytes())?;
@@ -123,7 +126,7 @@ impl<R: Read> PageImageFileReader<R> {
     ///
     /// # Errors
     /// When the input is not such a file, or has a newer format version.
-    pub fn new(from: R) -> Result<PageImageFileReader<R>, PageImageFileError> {
+    pub fn new(from: R) -> Result<PageImageFileReader<R>, SnapshotPageFileError> {
         let mut part = PageImageFileReader {
             from,
             sum: Xxh3::new(),
@@ -132,29 +135,29 @@ impl<R: Read> PageImageFileReader<R> {
             last: None,
         };
         if part.take::<8>()? != *MAGIC {
-            return Err(PageImageFileError::Damaged("its header is invalid"));
+            return Err(SnapshotPageFileError::Damaged("its header is invalid"));
         }
         let version = u32::from_le_bytes(part.take()?);
         if version != VERSION {
-            return Err(PageImageFileError::Version(version));
+            return Err(SnapshotPageFileError::Version(version));
         }
         part.page_bytes = u32::from_le_bytes(part.take()?);
         if part.page_bytes > PAGE_BYTES_MAX {
-            return Err(PageImageFileError::Damaged("its pages are too large"));
+            return Err(SnapshotPageFileError::Damaged("its pages are too large"));
         }
         Ok(part)
     }
 
-    fn take<const N: usize>(&mut self) -> Result<[u8; N], PageImageFileError> {
+    fn take<const N: usize>(&mut self) -> Result<[u8; N], SnapshotPageFileError> {
         let mut bytes = [0; N];
         self.fill(&mut bytes)?;
         Ok(bytes)
     }
 
-    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), PageImageFileError> {
+    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), SnapshotPageFileError> {
         match self.from.read_exact(bytes) {
             Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => {
-                return Err(PageImageFileError::Damaged("its end is missing"));
+                return Err(SnapshotPageFileError::Damaged("its end is missing"));
             }
             read => read?,
         }
@@ -172,7 +175,7 @@ impl<R: Read> PageImageFileReader<R> {
     ///
     /// # Errors
     /// When the file cannot be read, or is not what was written.
-    pub fn next_page(&mut self) -> Result<Option<(PageId, Bytes)>, PageImageFileError> {
+    pub fn next_page(&mut self) -> Result<Option<(PageId, Bytes)>, SnapshotPageFileError> {
         let page = u64::from_le_bytes(self.take()?);
         let length = u32::from_le_bytes(self.take()?);
         if page == END {
@@ -180,7 +183,7 @@ impl<R: Read> PageImageFileReader<R> {
             return Ok(None);
         }
         if length > self.page_bytes || self.last.is_some_and(|last| last >= page) {
-            return Err(PageImageFileError::Damaged("a page is out of place"));
+            return Err(SnapshotPageFileError::Damaged("a page is out of place"));
         }
         let mut bytes = BytesMut::zeroed(self.page_bytes as usize);
         self.fill(&mut bytes[..length as usize])?;
@@ -189,14 +192,16 @@ impl<R: Read> PageImageFileReader<R> {
         Ok(Some((PageId(page), bytes.freeze())))
     }
 
-    fn check_end(&mut self, length: u32) -> Result<(), PageImageFileError> {
+    fn check_end(&mut self, length: u32) -> Result<(), SnapshotPageFileError> {
         let pages = u64::from_le_bytes(self.take()?);
         let sum = self.sum.digest();
         if length != 0 || pages != self.pages || u64::from_le_bytes(self.take()?) != sum {
-            return Err(PageImageFileError::Damaged("its checksum does not match"));
+            return Err(SnapshotPageFileError::Damaged(
+                "its checksum does not match",
+            ));
         }
         if self.from.read(&mut [0])? != 0 {
-            return Err(PageImageFileError::Damaged("it has data after its end"));
+            return Err(SnapshotPageFileError::Damaged("it has data after its end"));
         }
         Ok(())
     }
@@ -207,7 +212,7 @@ mod tests {
     use super::*;
 
     fn written() -> Vec<u8> {
-        let mut part = PageImageFileWriter::new(Vec::new(), 8).unwrap();
+        let mut part = SnapshotPageFileWriter::new(Vec::new(), 8).unwrap();
         part.put(PageId(3), &[1, 2, 0, 0, 0, 0, 0, 0]).unwrap();
         part.put(PageId(4), &[0; 8]).unwrap();
         part.put(PageId(700), &[9; 8]).unwrap();
@@ -215,7 +220,7 @@ mod tests {
         part.finish().unwrap()
     }
 
-    fn read(bytes: &[u8]) -> Result<Vec<(u64, Bytes)>, PageImageFileError> {
+    fn read(bytes: &[u8]) -> Result<Vec<(u64, Bytes)>, SnapshotPageFileError> {
         let mut part = PageImageFileReader::new(bytes)?;
         let mut pages = Vec::new();
         while let Some((page, bytes)) = part.next_page()? {
@@ -235,7 +240,7 @@ mod tests {
     /// Existing archives must stay readable.
     #[test]
     fn version_1_is_written_and_read() {
-        let mut part = PageImageFileWriter::new(Vec::new(), 8).unwrap();
+        let mut part = SnapshotPageFileWriter::new(Vec::new(), 8).unwrap();
         part.put(PageId(1), &[7, 0, 0, 0, 0, 0, 0, 0]).unwrap();
         let bytes = part.finish().unwrap();
         let mut wanted = b"QRTPAGES\x01\0\0\0\x08\0\0\0\x01\0\0\0\0\0\0\0\x01\0\0\0\x07".to_vec();

@@ -16,7 +16,7 @@ const DOUBLINGS_MAX: u32 = 6;
 
 /// The sizes of a volume's protection groups, in pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct GroupSizes {
+pub struct ProtectionGroupPageCounts {
     /// The number of pages in a protection group of the initial size.
     pub pages: u64,
     /// The first protection group above the initial size. It is set when that group is added, so no page ever changes its group.
@@ -30,11 +30,11 @@ struct GroupSizeTier {
     pages: u64,
 }
 
-impl GroupSizes {
+impl ProtectionGroupPageCounts {
     /// Gives every protection group the same number of pages.
     #[must_use]
-    pub fn even(pages: u64) -> GroupSizes {
-        GroupSizes {
+    pub fn even(pages: u64) -> ProtectionGroupPageCounts {
+        ProtectionGroupPageCounts {
             pages,
             larger_from: None,
         }
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn groups_follow_each_other_and_earlier_ones_keep_their_pages() {
         for larger_from in [EVEN_GROUPS, 65, 300] {
-            let sizes = GroupSizes {
+            let sizes = ProtectionGroupPageCounts {
                 pages: 77,
                 larger_from: Some(GroupIndex(larger_from)),
             };
@@ -100,7 +100,7 @@ mod tests {
                 assert_eq!(sizes.group_of(PageId(pages.start)), group);
                 assert_eq!(sizes.group_of(PageId(pages.end - 1)), group);
                 assert_eq!(
-                    pages == GroupSizes::even(77).pages_of(group),
+                    pages == ProtectionGroupPageCounts::even(77).pages_of(group),
                     group.0 < larger_from
                 );
                 end = pages.end;
@@ -111,7 +111,7 @@ mod tests {
     /// Existing volumes on disk depend on these protection group sizes.
     #[test]
     fn the_sizes_are_those_of_format_2() {
-        let sizes = GroupSizes {
+        let sizes = ProtectionGroupPageCounts {
             pages: 10,
             larger_from: Some(GroupIndex(64)),
         };

@@ -18,7 +18,8 @@ use super::writer_state_machine::{
     LSN_ALLOCATION_LIMIT, RecoveredProtectionGroup, WriterStateMachine,
 };
 use super::{
-    GroupIndex, GroupMembership, GroupSizes, Lsn, RedoRecordHeader, TruncationHistory, VolumeEpoch,
+    GroupIndex, GroupMembership, Lsn, ProtectionGroupPageCounts, RedoRecordHeader,
+    TruncationHistory, VolumeEpoch,
 };
 
 /// A request that recovery needs to send to a segment.
@@ -62,7 +63,7 @@ impl GroupRecoveryState {
 #[derive(Debug, Clone)]
 pub struct VolumeRecovery {
     epoch: VolumeEpoch,
-    sizes: GroupSizes,
+    sizes: ProtectionGroupPageCounts,
     groups: BTreeMap<GroupIndex, GroupRecoveryState>,
     /// All log truncations of the volume, including the one that this recovery makes; none until its LSN is decided.
     decided: Option<TruncationHistory>,
@@ -70,7 +71,7 @@ pub struct VolumeRecovery {
 
 /// A volume's durable state, derived from a read quorum of each protection group without fencing the writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct QuorumDurablePoint {
+pub struct SurveyedVolumeDurableState {
     /// The newest list of log truncations that any segment reported: the one with the highest epoch.
     pub history: TruncationHistory,
     /// The durable LSN: the last consistency point before the first missing record.
@@ -84,7 +85,7 @@ impl VolumeRecovery {
     #[must_use]
     pub fn begin(
         epoch: VolumeEpoch,
-        sizes: GroupSizes,
+        sizes: ProtectionGroupPageCounts,
         groups: BTreeMap<GroupIndex, GroupMembership>,
     ) -> VolumeRecovery {
         let groups = groups.into_iter().map(|(index, membership)| {
@@ -268,7 +269,9 @@ impl VolumeRecovery {
 /// nothing more for an older writer. A reader does not seal: it repeats the queries until the highest VDL stops rising, and must
 /// then check that each group's membership in the catalog is unchanged.
 #[must_use]
-pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SealedSegmentReport>>) -> QuorumDurablePoint {
+pub fn find(
+    answers: &BTreeMap<GroupIndex, Vec<&SealedSegmentReport>>,
+) -> SurveyedVolumeDurableState {
     let all = || answers.values().flatten();
     let history = all()
         .map(|sealed| &sealed.history)
@@ -302,7 +305,7 @@ pub fn find(answers: &BTreeMap<GroupIndex, Vec<&SealedSegmentReport>>) -> Quorum
         let held = held.map_or(Lsn(0), |(lsn, _)| *lsn);
         (*index, reported.unwrap_or_default().max(held))
     };
-    QuorumDurablePoint {
+    SurveyedVolumeDurableState {
         vdl,
         tails: answers.iter().map(|(i, s)| tail_of(i, s)).collect(),
         history,

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::messages::{AnnouncedDurablePoint, WriterRequestEpochs};
 use super::{
-    GroupIndex, GroupMembership, GroupSizes, Lsn, PageId, RedoRecordHeader, TruncationHistory,
-    VolumeEpoch,
+    GroupIndex, GroupMembership, Lsn, PageId, ProtectionGroupPageCounts, RedoRecordHeader,
+    TruncationHistory, VolumeEpoch,
 };
 
 /// The most LSNs that may be allocated above the durable LSN (VDL), as back-pressure on writes (SIGMOD 2017, section 4.2.1).
@@ -41,7 +41,7 @@ struct WriterGroupState {
 pub struct WriterStateMachine {
     epoch: VolumeEpoch,
     history: TruncationHistory,
-    sizes: GroupSizes,
+    sizes: ProtectionGroupPageCounts,
     next: Lsn,
     last: Lsn,
     vcl: Lsn,
@@ -82,7 +82,7 @@ impl WriterStateMachine {
     #[must_use]
     pub fn recovered(
         history: TruncationHistory,
-        sizes: GroupSizes,
+        sizes: ProtectionGroupPageCounts,
         groups: BTreeMap<GroupIndex, RecoveredProtectionGroup>,
     ) -> WriterStateMachine {
         let cut = history.last().expect("a recovery ends with its own cut");
@@ -157,7 +157,7 @@ impl WriterStateMachine {
     }
 
     /// Updates the protection group sizes, before new groups are added.
-    pub fn set_sizes(&mut self, sizes: GroupSizes) {
+    pub fn set_sizes(&mut self, sizes: ProtectionGroupPageCounts) {
         self.sizes = sizes;
     }
 

@@ -64,7 +64,7 @@ pub struct ArchivedRedoFileHeader {
 
 /// An entry of an archived redo log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RedoFileEntry {
+pub enum ArchivedRedoEntry {
     /// The next record of the log.
     Record(RedoRecord),
     /// A timestamp by which all preceding records of the log were durable.
@@ -128,9 +128,9 @@ impl<W: Write> ArchivedRedoFileWriter<W> {
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn put(&mut self, entry: &RedoFileEntry) -> Result<(), ArchivedRedoFileError> {
+    pub fn put(&mut self, entry: &ArchivedRedoEntry) -> Result<(), ArchivedRedoFileError> {
         match entry {
-            RedoFileEntry::Record(record) => {
+            ArchivedRedoEntry::Record(record) => {
                 assert!(record.header.lsn > self.last, "records rise");
                 let mut bytes = Vec::new();
                 if self.compresses {
@@ -145,7 +145,7 @@ impl<W: Write> ArchivedRedoFileWriter<W> {
                 self.records += 1;
                 self.last = record.header.lsn;
             }
-            RedoFileEntry::TimeMark(time_mark) => {
+            ArchivedRedoEntry::TimeMark(time_mark) => {
                 assert_eq!(
                     time_mark.lsn, self.last,
                     "a time mark follows complete records"
@@ -296,7 +296,7 @@ impl<R: Read> RedoFileReader<R> {
     ///
     /// # Errors
     /// When the file is damaged or cannot be read.
-    pub fn next_entry(&mut self) -> Result<Option<RedoFileEntry>, ArchivedRedoFileError> {
+    pub fn next_entry(&mut self) -> Result<Option<ArchivedRedoEntry>, ArchivedRedoFileError> {
         if self.ended {
             return Ok(None);
         }
@@ -313,7 +313,7 @@ impl<R: Read> RedoFileReader<R> {
                 }
                 self.last = record.header.lsn;
                 self.records += 1;
-                Ok(Some(RedoFileEntry::Record(plain(record)?)))
+                Ok(Some(ArchivedRedoEntry::Record(plain(record)?)))
             }
             TIME_MARK => {
                 let lsn = Lsn(u64::from_le_bytes(self.take()?));
@@ -325,7 +325,7 @@ impl<R: Read> RedoFileReader<R> {
                 }
                 let time_mark = LsnTimestamp { lsn, at };
                 self.time_mark = Some(time_mark);
-                Ok(Some(RedoFileEntry::TimeMark(time_mark)))
+                Ok(Some(ArchivedRedoEntry::TimeMark(time_mark)))
             }
             END => self.end().map(|()| None),
             _ => Err(ArchivedRedoFileError::Damaged("it has an unknown entry")),
@@ -372,8 +372,8 @@ mod tests {
         }
     }
 
-    fn record(lsn: u64, change: PageChange) -> RedoFileEntry {
-        RedoFileEntry::Record(RedoRecord {
+    fn record(lsn: u64, change: PageChange) -> ArchivedRedoEntry {
+        ArchivedRedoEntry::Record(RedoRecord {
             header: RedoRecordHeader {
                 lsn: Lsn(lsn),
                 previous: Lsn(lsn - 1),
@@ -385,14 +385,14 @@ mod tests {
         })
     }
 
-    fn time_mark(lsn: u64, at: u64) -> RedoFileEntry {
-        RedoFileEntry::TimeMark(LsnTimestamp {
+    fn time_mark(lsn: u64, at: u64) -> ArchivedRedoEntry {
+        ArchivedRedoEntry::TimeMark(LsnTimestamp {
             lsn: Lsn(lsn),
             at: UnixMillis(at),
         })
     }
 
-    fn entries() -> Vec<RedoFileEntry> {
+    fn entries() -> Vec<ArchivedRedoEntry> {
         let span = ChangedByteRange {
             offset: 3,
             bytes: Bytes::from_static(b"abc"),
@@ -408,7 +408,7 @@ mod tests {
         ]
     }
 
-    fn written(entries: &[RedoFileEntry]) -> Vec<u8> {
+    fn written(entries: &[ArchivedRedoEntry]) -> Vec<u8> {
         let mut file = ArchivedRedoFileWriter::new(Vec::new(), &header()).unwrap();
         for entry in entries {
             file.put(entry).unwrap();
@@ -416,7 +416,7 @@ mod tests {
         file.finish().unwrap()
     }
 
-    fn read(bytes: &[u8]) -> Result<Vec<RedoFileEntry>, ArchivedRedoFileError> {
+    fn read(bytes: &[u8]) -> Result<Vec<ArchivedRedoEntry>, ArchivedRedoFileError> {
         let mut file = RedoFileReader::new(bytes)?;
         assert_eq!(file.header(), &header());
         let mut entries = Vec::new();
@@ -437,7 +437,7 @@ mod tests {
                 epoch: VolumeEpoch(1),
                 consistency_point: true,
             };
-            RedoFileEntry::Record(RedoRecord {
+            ArchivedRedoEntry::Record(RedoRecord {
                 header,
                 page: PageId(0),
                 change,

@@ -19,7 +19,7 @@ pub(super) struct GroupLogMerger {
 
 /// The result of one step in merging the groups' logs.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum GroupLogMergeResult {
+pub(super) enum RedoMergeStepOutcome {
     Record(RedoRecord),
     /// The merge of the protection groups' logs cannot advance: the record with the next LSN has not been received.
     Missing,
@@ -80,19 +80,19 @@ impl GroupLogMerger {
     }
 
     /// Advances the merge of the protection groups' logs by one record, in LSN order.
-    pub(super) fn step(&mut self) -> GroupLogMergeResult {
+    pub(super) fn step(&mut self) -> RedoMergeStepOutcome {
         if self.at >= self.to {
-            return GroupLogMergeResult::End;
+            return RedoMergeStepOutcome::End;
         }
         let next = self.history.following(self.at);
         for ahead in self.ahead.values_mut() {
             let is_next = ahead.front().is_some_and(|r| r.header.lsn == next);
             if let Some(record) = is_next.then(|| ahead.pop_front()).flatten() {
                 self.at = next;
-                return GroupLogMergeResult::Record(record);
+                return RedoMergeStepOutcome::Record(record);
             }
         }
-        GroupLogMergeResult::Missing
+        RedoMergeStepOutcome::Missing
     }
 }
 
@@ -128,11 +128,11 @@ mod tests {
         )
     }
 
-    fn walked(walk: &mut GroupLogMerger) -> (Vec<u64>, GroupLogMergeResult) {
+    fn walked(walk: &mut GroupLogMerger) -> (Vec<u64>, RedoMergeStepOutcome) {
         let mut lsns = Vec::new();
         loop {
             match walk.step() {
-                GroupLogMergeResult::Record(record) => lsns.push(record.header.lsn.0),
+                RedoMergeStepOutcome::Record(record) => lsns.push(record.header.lsn.0),
                 end => return (lsns, end),
             }
         }
@@ -148,11 +148,14 @@ mod tests {
         );
         assert_eq!(
             walked(&mut walk),
-            (vec![5, 6], GroupLogMergeResult::Missing)
+            (vec![5, 6], RedoMergeStepOutcome::Missing)
         );
         assert!(walk.is_offered(GroupIndex(0)) && !walk.is_offered(GroupIndex(1)));
         walk.offer(GroupIndex(1), records(&[(7, 1), (8, 1), (10, 1)]));
-        assert_eq!(walked(&mut walk), (vec![7, 8, 9], GroupLogMergeResult::End));
+        assert_eq!(
+            walked(&mut walk),
+            (vec![7, 8, 9], RedoMergeStepOutcome::End)
+        );
     }
 
     #[test]
@@ -168,7 +171,7 @@ mod tests {
         );
         assert_eq!(
             walked(&mut walk),
-            (vec![50, 151, 152], GroupLogMergeResult::End)
+            (vec![50, 151, 152], RedoMergeStepOutcome::End)
         );
     }
 
@@ -178,7 +181,7 @@ mod tests {
         walk.learn(&history(&[(1, 0, 1), (3, 50, 151)]));
         walk.learn(&history(&[(1, 0, 1)]));
         walk.offer(GroupIndex(0), records(&[(51, 1), (151, 3)]));
-        assert_eq!(walked(&mut walk), (vec![151], GroupLogMergeResult::End));
+        assert_eq!(walked(&mut walk), (vec![151], RedoMergeStepOutcome::End));
     }
 
     #[test]
@@ -186,10 +189,10 @@ mod tests {
         let mut walk = GroupLogMerger::new(Lsn(0), Lsn(3));
         walk.learn(&history(&[(1, 0, 1)]));
         walk.offer(GroupIndex(0), records(&[(1, 1), (3, 1)]));
-        assert_eq!(walked(&mut walk), (vec![1], GroupLogMergeResult::Missing));
+        assert_eq!(walked(&mut walk), (vec![1], RedoMergeStepOutcome::Missing));
         walk.forget();
         walk.offer(GroupIndex(0), records(&[(1, 1), (2, 1), (3, 1)]));
-        assert_eq!(walked(&mut walk), (vec![2, 3], GroupLogMergeResult::End));
+        assert_eq!(walked(&mut walk), (vec![2, 3], RedoMergeStepOutcome::End));
         assert_eq!(walk.at(), Lsn(3));
     }
 }

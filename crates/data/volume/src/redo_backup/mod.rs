@@ -1,7 +1,7 @@
 //! A volume's log, read beside its writer and kept in files, so that a volume can be restored to any point in time.
 //!
 //! ```text
-//!  segments ──► SegmentRedoReader (what is complete) ──► RedoCursor (one order) ──► ArchivedRedoFileWriter ──► files
+//!  segments ──► BackupRedoReader (what is complete) ──► RedoCursor (one order) ──► ArchivedRedoFileWriter ──► files
 //!  volume ◄── VolumePageImporter::apply ◄── RedoFileReader ◄── files
 //! ```
 //!
@@ -18,7 +18,9 @@ mod segment_log_reader;
 
 pub use crate::segment_rpc::LsnTimestamp;
 pub use archived_file_format::{
-    ArchivedRedoFileError, ArchivedRedoFileHeader, ArchivedRedoFileWriter, RedoFileEntry,
+    ArchivedRedoEntry, ArchivedRedoFileError, ArchivedRedoFileHeader, ArchivedRedoFileWriter,
     RedoFileReader,
 };
-pub use segment_log_reader::{RedoCursor, RedoSourceError, SegmentRedoReader, VolumeDurablePoint};
+pub use segment_log_reader::{
+    BackupRedoReader, RedoBackupReadError, RedoCursor, VolumeDurablePoint,
+};

@@ -7,13 +7,13 @@ use std::time::Duration;
 use quorate_base::{NodeId, UnixMillis};
 use quorate_region::transport::RpcClient;
 
-use crate::durable_lsn_finder::DurableLsnFinder;
+use crate::durable_lsn_query::ReadViewLsnPoller;
 use crate::protocol::{GossipPullMessage, GroupIndex, Lsn, SegmentId, VolumeEpoch};
-use crate::redo_backup::archived_file_format::RedoFileEntry;
-use crate::redo_backup::group_log_merge::{GroupLogMergeResult, GroupLogMerger};
-use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
+use crate::redo_backup::archived_file_format::ArchivedRedoEntry;
+use crate::redo_backup::group_log_merge::{GroupLogMerger, RedoMergeStepOutcome};
+use crate::segment_layout::{SegmentNodeAddress, VolumeSegmentLayout};
 use crate::segment_rpc::{
-    LsnTimestamp, LsnTimestampsRequest, PULL, PinnedDataKind, RecordPullRequest,
+    LsnTimestamp, LsnTimestampsRequest, PULL, PinRetentionScope, RecordPullRequest,
     RecordPullResponse, SegmentStatus, TIMES,
 };
 
@@ -24,7 +24,7 @@ const GIVEN_BYTES_MAX: usize = 4 << 20;
 
 /// Why reading a volume's log cannot continue.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum RedoSourceError {
+pub enum RedoBackupReadError {
     /// The next records were coalesced into pages, and no segment has them any more.
     #[error("the segments no longer keep the log that follows LSN {0}")]
     Gone(Lsn),
@@ -34,14 +34,14 @@ pub enum RedoSourceError {
 }
 
 /// Reads a volume's redo log from its segments.
-pub struct SegmentRedoReader {
-    finder: DurableLsnFinder,
+pub struct BackupRedoReader {
+    finder: ReadViewLsnPoller,
     own: NodeId,
 }
 
 /// A segment that has all of its group's records up to a durable LSN (VDL).
 #[derive(Debug, Clone)]
-struct CaughtUpSegment {
+struct RedoBackupSourceSegment {
     segment: SegmentId,
     place: SegmentNodeAddress,
     /// The LSN of the protection group's last log record at or below the volume durable LSN.
@@ -56,25 +56,25 @@ pub struct VolumeDurablePoint {
     /// An upper bound on the LSNs that were acknowledged before the segments were queried. None if some protection group had no
     /// read quorum of three responding segments.
     pub bound: Option<Lsn>,
-    holders: BTreeMap<GroupIndex, Vec<CaughtUpSegment>>,
+    holders: BTreeMap<GroupIndex, Vec<RedoBackupSourceSegment>>,
 }
 
-impl SegmentRedoReader {
+impl BackupRedoReader {
     /// Creates a log reader on the node `own`, which prefers segments on that node, then in its zone. `id` must be unique among the
     /// volume's readers.
     #[must_use]
     pub fn new(
         caller: Arc<RpcClient>,
-        layout: VolumeLayout,
+        layout: VolumeSegmentLayout,
         own: NodeId,
         id: u64,
-    ) -> SegmentRedoReader {
-        let finder = DurableLsnFinder::new(caller, layout, id);
-        SegmentRedoReader { finder, own }
+    ) -> BackupRedoReader {
+        let finder = ReadViewLsnPoller::new(caller, layout, id);
+        BackupRedoReader { finder, own }
     }
 
     /// Updates the placement of the volume's segments.
-    pub fn set_layout(&mut self, layout: VolumeLayout) {
+    pub fn set_layout(&mut self, layout: VolumeSegmentLayout) {
         self.finder.layout = layout;
     }
 
@@ -82,7 +82,7 @@ impl SegmentRedoReader {
     pub async fn hold(&self, after: Lsn) {
         let finder = &self.finder;
         finder
-            .hold_and_keep(Some(after), PinnedDataKind::Records, &BTreeSet::new())
+            .hold_and_keep(Some(after), PinRetentionScope::Records, &BTreeSet::new())
             .await;
     }
 
@@ -95,7 +95,7 @@ impl SegmentRedoReader {
     ///
     /// # Errors
     /// `Unavailable` if some group has no responding segment with all records up to the last VDL that it learned.
-    pub async fn complete(&self) -> Result<VolumeDurablePoint, RedoSourceError> {
+    pub async fn complete(&self) -> Result<VolumeDurablePoint, RedoBackupReadError> {
         let statuses = self.finder.statuses().await;
         let mut known: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
         for (segment, status) in statuses.iter().filter(|(_, status)| is_complete(status)) {
@@ -105,10 +105,10 @@ impl SegmentRedoReader {
         let missing = self.finder.layout.groups.keys();
         if let Some(group) = missing.into_iter().find(|group| !known.contains_key(group)) {
             let why = format!("no complete segment of protection group {group} answers");
-            return Err(RedoSourceError::Unavailable(why));
+            return Err(RedoBackupReadError::Unavailable(why));
         }
         let vdl = known.values().copied().min().unwrap_or_default();
-        let mut holders: BTreeMap<GroupIndex, Vec<CaughtUpSegment>> = BTreeMap::new();
+        let mut holders: BTreeMap<GroupIndex, Vec<RedoBackupSourceSegment>> = BTreeMap::new();
         for (segment, status) in &statuses {
             let place = self.finder.layout.place(segment.group, segment.copy);
             if let Some(place) = place
@@ -118,7 +118,7 @@ impl SegmentRedoReader {
                 holders
                     .entry(segment.group)
                     .or_default()
-                    .push(CaughtUpSegment {
+                    .push(RedoBackupSourceSegment {
                         segment: segment.clone(),
                         place: place.clone(),
                         tail: status.complete.tail,
@@ -170,7 +170,7 @@ impl SegmentRedoReader {
         let Some(holders) = complete.holders.values().next() else {
             return most;
         };
-        for CaughtUpSegment { segment, place, .. } in holders {
+        for RedoBackupSourceSegment { segment, place, .. } in holders {
             let question = LsnTimestampsRequest {
                 segment: segment.clone(),
                 above,
@@ -194,7 +194,7 @@ fn is_complete(status: &SegmentStatus) -> bool {
 
 /// A sequential read of a volume's log, in progress.
 pub struct RedoCursor<'a> {
-    source: &'a SegmentRedoReader,
+    source: &'a BackupRedoReader,
     complete: &'a VolumeDurablePoint,
     walk: GroupLogMerger,
     /// The last record received from each group.
@@ -216,24 +216,24 @@ impl RedoCursor<'_> {
     ///
     /// # Errors
     /// When the next records are unavailable. Entries returned earlier stay valid.
-    pub async fn next_entries(&mut self) -> Result<Vec<RedoFileEntry>, RedoSourceError> {
+    pub async fn next_entries(&mut self) -> Result<Vec<ArchivedRedoEntry>, RedoBackupReadError> {
         let mut entries = Vec::new();
         let mut bytes = 0;
         while bytes < GIVEN_BYTES_MAX {
             let at = self.walk.at();
             if let Some(time_mark) = self.time_marks.pop_if(|time_mark| time_mark.lsn <= at) {
                 if time_mark.lsn == at {
-                    entries.push(RedoFileEntry::TimeMark(time_mark));
+                    entries.push(ArchivedRedoEntry::TimeMark(time_mark));
                 }
                 continue;
             }
             match self.walk.step() {
-                GroupLogMergeResult::Record(record) => {
-                    bytes += record.change.payload_bytes() + size_of::<RedoFileEntry>();
-                    entries.push(RedoFileEntry::Record(record));
+                RedoMergeStepOutcome::Record(record) => {
+                    bytes += record.change.payload_bytes() + size_of::<ArchivedRedoEntry>();
+                    entries.push(ArchivedRedoEntry::Record(record));
                 }
-                GroupLogMergeResult::Missing => self.ask().await?,
-                GroupLogMergeResult::End => break,
+                RedoMergeStepOutcome::Missing => self.ask().await?,
+                RedoMergeStepOutcome::End => break,
             }
         }
         Ok(entries)
@@ -241,7 +241,7 @@ impl RedoCursor<'_> {
 
     /// Fetches more log records for each protection group that has none buffered. If none arrive, fetches all groups' records anew
     /// from other segments.
-    async fn ask(&mut self) -> Result<(), RedoSourceError> {
+    async fn ask(&mut self) -> Result<(), RedoBackupReadError> {
         let mut came = false;
         for (group, holders) in &self.complete.holders {
             if self.walk.is_offered(*group) {
@@ -263,7 +263,7 @@ impl RedoCursor<'_> {
         self.received.clear();
         if self.turn > most.unwrap_or_default() {
             let why = format!("no segment has the log after LSN {}", self.walk.at());
-            return Err(RedoSourceError::Unavailable(why));
+            return Err(RedoBackupReadError::Unavailable(why));
         }
         Ok(())
     }
@@ -272,12 +272,12 @@ impl RedoCursor<'_> {
     async fn ask_group(
         &mut self,
         group: GroupIndex,
-        holders: &[CaughtUpSegment],
+        holders: &[RedoBackupSourceSegment],
         after: Lsn,
-    ) -> Result<bool, RedoSourceError> {
+    ) -> Result<bool, RedoBackupReadError> {
         let mut gone = 0;
         let turns = (0..holders.len()).map(|n| &holders[(n + self.turn) % holders.len()]);
-        for CaughtUpSegment { segment, place, .. } in turns {
+        for RedoBackupSourceSegment { segment, place, .. } in turns {
             let question = RecordPullRequest {
                 segment: segment.clone(),
                 pull: GossipPullMessage {
@@ -307,7 +307,7 @@ impl RedoCursor<'_> {
             }
         }
         if gone == holders.len() {
-            return Err(RedoSourceError::Gone(after));
+            return Err(RedoBackupReadError::Gone(after));
         }
         Ok(false)
     }

@@ -9,7 +9,7 @@ use super::codec::{SegmentLogFrameKind, put_create, put_discard, put_encrypted_r
 use super::cow_layers::CowLayerStack;
 use super::error::SegmentStoreError;
 use super::log::{AppendBatchGuard, PendingLogWrites};
-use super::log_entry::{StoreLogEntry, StoreLogPosition};
+use super::log_entry::{AppendedLogEnd, StoreLogEntry};
 use super::options::QUEUE_BYTES_MAX;
 use super::segment_index::{OpenSegmentState, RecordIndexEntry, SegmentRecordIndex};
 use super::segment_store::{SegmentStore, SegmentsById};
@@ -24,10 +24,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When an entry contradicts the store's state, the write queue is full, or the store has stopped. Nothing is appended then.
-    pub fn append(
-        &self,
-        entries: Vec<StoreLogEntry>,
-    ) -> Result<StoreLogPosition, SegmentStoreError> {
+    pub fn append(&self, entries: Vec<StoreLogEntry>) -> Result<AppendedLogEnd, SegmentStoreError> {
         let log = self.log();
         log.progress.check()?;
         let mut queue = log.queue();

@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use super::log_entry::StoreLogPosition;
+use super::log_entry::AppendedLogEnd;
 use super::segment_store::SegmentStore;
 
 /// How long throttled background work runs between two sleeps.
@@ -23,7 +23,7 @@ const QUIET_AFTER: Duration = Duration::from_millis(100);
 pub(super) struct BackgroundThrottle<'a> {
     store: &'a SegmentStore,
     step_began: Instant,
-    log_end: StoreLogPosition,
+    log_end: AppendedLogEnd,
     busy_until: Instant,
 }
 

@@ -15,7 +15,7 @@ use std::thread::JoinHandle;
 
 use super::codec::{BATCH_HEADER_BYTES, SegmentLogFrameKind, finish_batch, push_frame};
 use super::durable_end::DurableEndFileWriter;
-use super::log_entry::StoreLogPosition;
+use super::log_entry::AppendedLogEnd;
 use super::log_files::{LogFiles, offset};
 use super::options::SegmentStoreOptions;
 use super::record_cache::RecordCache;
@@ -45,8 +45,8 @@ pub(super) struct PendingLogWrites {
 
 impl PendingLogWrites {
     /// The log's end position, including queued frames.
-    pub(super) fn end(&self) -> StoreLogPosition {
-        StoreLogPosition(self.base + self.buffer.len() as u64)
+    pub(super) fn end(&self) -> AppendedLogEnd {
+        AppendedLogEnd(self.base + self.buffer.len() as u64)
     }
 
     pub(super) fn waiting_bytes(&self) -> usize {

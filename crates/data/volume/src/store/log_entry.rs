@@ -46,7 +46,7 @@ pub enum StoreLogEntry {
 
 /// The end of the store's log after an append. It is valid only for the store that returned it, until that closes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct StoreLogPosition(pub(super) u64);
+pub struct AppendedLogEnd(pub(super) u64);
 
 /// A segment as it was found on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]

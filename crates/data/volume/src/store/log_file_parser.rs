@@ -7,7 +7,7 @@ use super::codec::{
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum ParsedLogFileRegion {
+pub(super) enum LogBatchOrHole {
     /// A batch with an intact header. Its `body` is incomplete if the file is truncated.
     Batch { position: u64, body: Bytes },
     /// An unreadable range, from this position to the next part.
@@ -16,7 +16,7 @@ pub(super) enum ParsedLogFileRegion {
 
 /// Splits a log file into batches and unreadable holes. `end` is none for the newest file. There an unreadable tail counts as
 /// never synced, since a batch is written only after the previous one is synced.
-pub(super) fn walk(contents: &Bytes, start: u64, end: Option<u64>) -> Vec<ParsedLogFileRegion> {
+pub(super) fn walk(contents: &Bytes, start: u64, end: Option<u64>) -> Vec<LogBatchOrHole> {
     let mut parts = Vec::new();
     let mut at = FILE_HEADER_BYTES;
     loop {
@@ -28,21 +28,21 @@ pub(super) fn walk(contents: &Bytes, start: u64, end: Option<u64>) -> Vec<Parsed
         let whole = open_batch(rest, position).map(|body| BATCH_HEADER_BYTES + body);
         if let Some(whole) = whole.filter(|whole| *whole <= rest.len()) {
             let body = contents.slice(at + BATCH_HEADER_BYTES..at + whole);
-            parts.push(ParsedLogFileRegion::Batch { position, body });
+            parts.push(LogBatchOrHole::Batch { position, body });
             at += whole;
             continue;
         }
         if let Some(next) = next_batch(contents, start, at + 1) {
-            parts.push(ParsedLogFileRegion::Hole { position });
+            parts.push(LogBatchOrHole::Hole { position });
             at = next;
             continue;
         }
         if whole.is_some() {
             let body = contents.slice(at + BATCH_HEADER_BYTES..);
-            parts.push(ParsedLogFileRegion::Batch { position, body });
+            parts.push(LogBatchOrHole::Batch { position, body });
         }
         if end.is_some() {
-            parts.push(ParsedLogFileRegion::Hole { position });
+            parts.push(LogBatchOrHole::Hole { position });
         }
         return parts;
     }

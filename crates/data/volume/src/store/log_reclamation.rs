@@ -11,7 +11,7 @@ use crate::protocol::{Lsn, RedoRecord};
 use super::codec::{SegmentLogFrameKind, put_create, put_damage, put_encrypted_record};
 use super::error::SegmentStoreError;
 use super::log::PendingLogWrites;
-use super::log_entry::StoreLogPosition;
+use super::log_entry::AppendedLogEnd;
 use super::segment_index::{OpenSegmentState, RecordIndexEntry};
 use super::segment_store::SegmentStore;
 
@@ -28,7 +28,7 @@ const FILES_MAX: usize = 64;
 const SEGMENT_BYTES: u64 = 128;
 
 /// The LSN up to which each segment's pages are durable, by segment number.
-type DurableLsnsBySegment = HashMap<u32, Lsn>;
+type PageFlushLsnsBySegment = HashMap<u32, Lsn>;
 
 impl SegmentStore {
     /// Removes the oldest log files while the log exceeds both [`super::SegmentStoreOptions::log_bytes_kept`] and three times its live data, or
@@ -84,7 +84,7 @@ impl SegmentStore {
     }
 
     /// Syncs the page store, and returns the LSN up to which each segment's pages are durable.
-    fn persist(&self) -> Result<DurableLsnsBySegment, SegmentStoreError> {
+    fn persist(&self) -> Result<PageFlushLsnsBySegment, SegmentStoreError> {
         let coalesced = self.all_segments().into_iter();
         let coalesced = coalesced.map(|segment| (segment.number, segment.index().coalesced_to));
         let coalesced = coalesced.collect();
@@ -98,7 +98,7 @@ impl SegmentStore {
     fn rewrite_live_frames(
         &self,
         end: u64,
-        persisted: &DurableLsnsBySegment,
+        persisted: &PageFlushLsnsBySegment,
     ) -> Result<(), SegmentStoreError> {
         for segment in self.all_segments() {
             let coalesced_to = persisted.get(&segment.number).copied();
@@ -198,7 +198,7 @@ impl SegmentStore {
         &self,
         start: u64,
         end: u64,
-        carried: StoreLogPosition,
+        carried: AppendedLogEnd,
     ) -> Result<(), SegmentStoreError> {
         self.step()?;
         self.synced_blocking(carried)?;
@@ -276,7 +276,7 @@ impl SegmentStore {
         self.inner.pages.check_space(2 * self.log_bytes())?;
         self.persist()?;
         // Rewrite coalesced records too: the archiver and peers may not have read them yet.
-        self.rewrite_live_frames(self.inner.opened_at, &DurableLsnsBySegment::new())?;
+        self.rewrite_live_frames(self.inner.opened_at, &PageFlushLsnsBySegment::new())?;
         let position = self.log().queue().end();
         self.remove_files_before(self.inner.opened_at, position)?;
         Ok(self.inner.mark.complete()?)
@@ -285,7 +285,7 @@ impl SegmentStore {
     fn remove_files_before(
         &self,
         begin: u64,
-        position: StoreLogPosition,
+        position: AppendedLogEnd,
     ) -> Result<(), SegmentStoreError> {
         loop {
             match self.log().files.starts()[..] {

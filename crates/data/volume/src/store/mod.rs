@@ -9,7 +9,7 @@
 //!
 //! How it is used
 //! - [`SegmentStore::open`] says what was found. [`SegmentStore::append`] adds [`StoreLogEntry`]s in the order of the calls, for any
-//!   segments together, and returns at once with a [`StoreLogPosition`]; [`SegmentStore::synced`] waits for it. Appended entries are
+//!   segments together, and returns at once with a [`AppendedLogEnd`]; [`SegmentStore::synced`] waits for it. Appended entries are
 //!   readable at once, before they are on disk.
 //! - [`SegmentStore::read_page`] reads a page at an LSN. [`SegmentStore::records`] and [`SegmentStore::headers`] serve peers.
 //! - [`SegmentStore::list_pages`] says which pages there are.
@@ -69,8 +69,8 @@ pub use copy_and_scrub::{PageCopyBatch, ScrubBatchResult};
 pub use error::SegmentStoreError;
 pub use faults::InjectedFaults;
 pub use log_entry::{
-    RecordsAfterLsn, SegmentAtStartup, SegmentDataLoss, SegmentLsnBounds, SegmentUsage,
-    StoreLogEntry, StoreLogPosition,
+    AppendedLogEnd, RecordsAfterLsn, SegmentAtStartup, SegmentDataLoss, SegmentLsnBounds,
+    SegmentUsage, StoreLogEntry,
 };
 pub use options::{QUEUE_BYTES_MAX, SegmentStoreOptions};
 pub use readable_lsns::LsnsToRetain;

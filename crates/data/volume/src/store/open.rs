@@ -12,7 +12,7 @@ use super::durable_end::read_durable_end;
 use super::error::SegmentStoreError;
 use super::log::{LogAppendResumePoint, LogWriterThread};
 use super::log_entry::SegmentAtStartup;
-use super::log_file_parser::{ParsedLogFileRegion, frames, walk};
+use super::log_file_parser::{LogBatchOrHole, frames, walk};
 use super::log_files::LogFiles;
 use super::options::SegmentStoreOptions;
 use super::page_store::{PageStore, SegmentMetadata};
@@ -112,7 +112,7 @@ fn seal_tail(
     let mut start = newest;
     let mut batch = Vec::new();
     for part in walk(&contents, newest, None) {
-        let ParsedLogFileRegion::Batch { position, body } = part else {
+        let LogBatchOrHole::Batch { position, body } = part else {
             continue;
         };
         let mut intact = 0;

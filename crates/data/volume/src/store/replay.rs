@@ -15,7 +15,7 @@ use super::codec::{
 };
 use super::error::SegmentStoreError;
 use super::log_entry::SegmentDataLoss;
-use super::log_file_parser::{ParsedLogFileRegion, frames, walk};
+use super::log_file_parser::{LogBatchOrHole, frames, walk};
 use super::log_files::LogFiles;
 use super::segment_index::{RecordIndexEntry, SegmentRecordIndex};
 
@@ -88,8 +88,8 @@ pub(super) fn replay(
         let end = starts.get(i + 1).copied().unwrap_or(end);
         for part in walk(&contents, *start, Some(end)) {
             match part {
-                ParsedLogFileRegion::Hole { position } => replayed.hole(position, restarts),
-                ParsedLogFileRegion::Batch { position, body } => {
+                LogBatchOrHole::Hole { position } => replayed.hole(position, restarts),
+                LogBatchOrHole::Batch { position, body } => {
                     replayed.batch(position, body, restarts)
                 }
             }

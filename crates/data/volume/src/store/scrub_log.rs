@@ -6,7 +6,7 @@ use std::path::Path;
 use bytes::Bytes;
 
 use super::durable_end::read_durable_end;
-use super::log_file_parser::{ParsedLogFileRegion, frames, walk};
+use super::log_file_parser::{LogBatchOrHole, frames, walk};
 use super::log_files::start_of;
 
 /// Names the first damage in the synced part of the log in a store's folder. Blocks.
@@ -31,8 +31,8 @@ pub fn scrub_log(store: &Path) -> io::Result<Option<String>> {
         let bad = walk(&contents, *start, Some(end))
             .into_iter()
             .find_map(|part| match part {
-                ParsedLogFileRegion::Hole { position } => Some(position),
-                ParsedLogFileRegion::Batch { position, body } => {
+                LogBatchOrHole::Hole { position } => Some(position),
+                LogBatchOrHole::Batch { position, body } => {
                     frames(position, body).find_map(|(at, frame)| {
                         frame.is_none_or(|it| it.payload.is_none()).then_some(at)
                     })

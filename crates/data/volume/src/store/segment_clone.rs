@@ -17,7 +17,7 @@ use super::segment_index::OpenSegmentState;
 use super::segment_store::SegmentStore;
 
 /// The progress of merging a formerly shared copy-on-write layer into a segment's writable layer.
-enum LayerMergeProgress {
+enum CloneLayerMergeProgress {
     /// The merge of copy-on-write layers is unfinished, and resumes at this page.
     To(PageId),
     /// The whole copy-on-write layer has been merged.
@@ -137,9 +137,9 @@ impl SegmentStore {
         }
         let _one = segment.pages();
         match self.fold_pages(&segment, &layers, layer, from, pages_max)? {
-            LayerMergeProgress::To(next) => return Ok(Some(next)),
-            LayerMergeProgress::NotYet => return Ok(None),
-            LayerMergeProgress::All => {}
+            CloneLayerMergeProgress::To(next) => return Ok(Some(next)),
+            CloneLayerMergeProgress::NotYet => return Ok(None),
+            CloneLayerMergeProgress::All => {}
         }
         let after = layers.folded();
         let store = &self.inner.pages;
@@ -159,7 +159,7 @@ impl SegmentStore {
         layer: u32,
         from: PageId,
         pages_max: usize,
-    ) -> Result<LayerMergeProgress, SegmentStoreError> {
+    ) -> Result<CloneLayerMergeProgress, SegmentStoreError> {
         let store = &self.inner.pages;
         let progress = &self.log().progress;
         let (coalesced_to, kept) = {
@@ -171,18 +171,18 @@ impl SegmentStore {
         let mut pages = self.page_batch(segment);
         let mut seen = 0;
         let mut last = None;
-        let mut folded = LayerMergeProgress::All;
+        let mut folded = CloneLayerMergeProgress::All;
         for version in store.versions(layer, from) {
             let version = progress.poison_on_error(version)?;
             if last == Some(version.page) {
                 continue;
             }
             if seen == pages_max {
-                folded = LayerMergeProgress::To(version.page);
+                folded = CloneLayerMergeProgress::To(version.page);
                 break;
             }
             if version.lsn > kept.lowest() {
-                return Ok(LayerMergeProgress::NotYet);
+                return Ok(CloneLayerMergeProgress::NotYet);
             }
             seen += 1;
             last = Some(version.page);

@@ -9,7 +9,7 @@ use crate::protocol::SegmentId;
 
 use super::error::SegmentStoreError;
 use super::log::{LogWriterThread, StoreLog};
-use super::log_entry::{SegmentAtStartup, StoreLogPosition};
+use super::log_entry::{AppendedLogEnd, SegmentAtStartup};
 use super::page_store::PageStore;
 use super::segment_index::OpenSegmentState;
 
@@ -101,7 +101,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the store has stopped.
-    pub async fn synced(&self, position: StoreLogPosition) -> Result<(), SegmentStoreError> {
+    pub async fn synced(&self, position: AppendedLogEnd) -> Result<(), SegmentStoreError> {
         self.log().progress.wait(position).await
     }
 
@@ -109,7 +109,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the store has stopped.
-    pub fn synced_blocking(&self, position: StoreLogPosition) -> Result<(), SegmentStoreError> {
+    pub fn synced_blocking(&self, position: AppendedLogEnd) -> Result<(), SegmentStoreError> {
         self.log().progress.wait_blocking(position)
     }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use tokio::sync::watch;
 
 use super::error::SegmentStoreError;
-use super::log_entry::StoreLogPosition;
+use super::log_entry::AppendedLogEnd;
 
 #[derive(Debug, Clone, Default)]
 struct LogSyncState {
@@ -81,7 +81,7 @@ impl LogSyncProgress {
     fn is_there(
         &self,
         reached: &LogSyncState,
-        position: StoreLogPosition,
+        position: AppendedLogEnd,
     ) -> Option<Result<(), SegmentStoreError>> {
         match &reached.failed {
             Some(why) => Some(Err(SegmentStoreError::Stopped(Arc::clone(why)))),
@@ -89,7 +89,7 @@ impl LogSyncProgress {
         }
     }
 
-    pub(super) async fn wait(&self, position: StoreLogPosition) -> Result<(), SegmentStoreError> {
+    pub(super) async fn wait(&self, position: AppendedLogEnd) -> Result<(), SegmentStoreError> {
         let mut seen = self.reached.subscribe();
         let reached = seen
             .wait_for(|reached| self.is_there(reached, position).is_some())
@@ -98,10 +98,7 @@ impl LogSyncProgress {
         self.is_there(&reached, position).unwrap_or(Ok(()))
     }
 
-    pub(super) fn wait_blocking(
-        &self,
-        position: StoreLogPosition,
-    ) -> Result<(), SegmentStoreError> {
+    pub(super) fn wait_blocking(&self, position: AppendedLogEnd) -> Result<(), SegmentStoreError> {
         let mut held = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         loop {
             if let Some(answer) = self.is_there(&self.reached.borrow(), position) {

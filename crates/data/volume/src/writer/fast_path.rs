@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use quorate_region::transport::BlockingRpcClient;
 
 use crate::protocol::{AppendMessage, GroupIndex, Lsn};
-use crate::segment_placement::SegmentNodeAddress;
+use crate::segment_layout::SegmentNodeAddress;
 use crate::segment_rpc::{APPEND, AppendAck, AppendRequest};
 use crate::writer::outgoing_records::WriterSendState;
 use crate::writer::volume::SharedWriterState;

@@ -11,6 +11,6 @@ mod status;
 mod volume;
 
 pub use open::{VolumeOpenError, VolumeOpenOptions};
-pub use status::{SegmentCopyStatus, VolumeStatus, WriterGroupStatus};
+pub use status::{VolumeStatus, WriterGroupStatus, WriterSegmentStatus};
 pub(crate) use volume::VOLUME_BYTES_MAX;
 pub use volume::WritableVolume;

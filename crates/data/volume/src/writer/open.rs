@@ -14,7 +14,7 @@ use crate::protocol::{
     GroupIndex, Lsn, SealedSegmentReport, SegmentId, SegmentRecoveryRequest, SegmentRejection,
     VolumeEpoch, VolumeId, VolumeRecovery,
 };
-use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
+use crate::segment_layout::{SegmentNodeAddress, VolumeSegmentLayout};
 use crate::segment_rpc::{
     ADOPT, AdoptTruncationsRequest, AppendAck, IS_UNVERIFIED, SEAL, SealRequest, SealResponse,
     SegmentRpcError,
@@ -70,7 +70,7 @@ impl WritableVolume {
     /// When another writer was given a higher epoch, or segments were replaced meanwhile.
     pub async fn open(
         caller: Arc<RpcClient>,
-        layout: VolumeLayout,
+        layout: VolumeSegmentLayout,
         options: &VolumeOpenOptions,
         mut report: impl FnMut(String),
     ) -> Result<WritableVolume, VolumeOpenError> {

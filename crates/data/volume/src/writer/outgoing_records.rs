@@ -19,7 +19,7 @@ use crate::page_device::{ConsistencyPointFlag, PageIoError, PageWrite, PageWrite
 use crate::protocol::{
     GroupIndex, Lsn, PageChange, PageId, RedoRecord, VolumeId, WriterStateMachine,
 };
-use crate::segment_placement::{SegmentNodeAddress, VolumeLayout};
+use crate::segment_layout::{SegmentNodeAddress, VolumeSegmentLayout};
 use crate::writer::fast_path::{CommitFastPathConnection, InFlightFastAppend};
 use crate::writer::page_delta;
 use crate::writer::resend_buffer::GroupResendBuffer;
@@ -84,7 +84,7 @@ impl RecordSenderHandle {
 impl WriterSendState {
     pub(super) fn new(
         core: WriterStateMachine,
-        layout: &VolumeLayout,
+        layout: &VolumeSegmentLayout,
         cached_pages_max: usize,
     ) -> WriterSendState {
         WriterSendState {

@@ -17,7 +17,7 @@ use crate::page_device::PageIoError;
 use crate::protocol::{
     AdoptTruncationsMessage, AppendMessage, GroupIndex, Lsn, SegmentId, SegmentRejection, VolumeId,
 };
-use crate::segment_placement::SegmentNodeAddress;
+use crate::segment_layout::SegmentNodeAddress;
 use crate::segment_rpc::{
     ADOPT, APPEND, AdoptTruncationsRequest, AppendAck, AppendRequest, SegmentRpcError,
 };

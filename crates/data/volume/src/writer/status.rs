@@ -42,12 +42,12 @@ pub struct WriterGroupStatus {
     /// The protection group complete LSN (PGCL), up to which a write quorum has all records.
     pub complete: Lsn,
     /// The status of each copy of the protection group.
-    pub copies: Vec<SegmentCopyStatus>,
+    pub copies: Vec<WriterSegmentStatus>,
 }
 
 /// The writer's status of one copy (segment) of a protection group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SegmentCopyStatus {
+pub struct WriterSegmentStatus {
     /// The copy's number in its protection group.
     pub copy: u32,
     /// The node that holds the copy.
@@ -76,7 +76,7 @@ impl WritableVolume {
                 filled: core.is_filled(index),
                 complete: core.quorum_has(index),
                 copies: places
-                    .map(|(copy, place)| SegmentCopyStatus {
+                    .map(|(copy, place)| WriterSegmentStatus {
                         copy: *copy,
                         node: place.node.clone(),
                         scl: core.reach_of(index, *copy),

@@ -26,7 +26,7 @@ use crate::page_device::{
 };
 use crate::protocol::{GroupIndex, GroupMembership, Lsn, PageId, WriterStateMachine};
 use crate::read_ahead::ReadAhead;
-use crate::segment_placement::VolumeLayout;
+use crate::segment_layout::VolumeSegmentLayout;
 use crate::writer::outgoing_records::WriterSendState;
 use crate::writer::send;
 
@@ -124,7 +124,7 @@ impl WritableVolume {
     }
 
     /// Applies a new segment layout, with added groups or replaced segments. Older memberships are ignored.
-    pub fn set_layout(&self, layout: VolumeLayout) {
+    pub fn set_layout(&self, layout: VolumeSegmentLayout) {
         {
             let mut inner = self.shared.lock();
             inner.compresses = layout.compresses();

@@ -8,7 +8,7 @@ use quorate_base::UnixMillis;
 use quorate_volume::image::VolumePageImporter;
 use quorate_volume::protocol::{Lsn, PageId};
 use quorate_volume::redo_backup::{
-    RedoFileEntry, RedoSourceError, SegmentRedoReader, VolumeDurablePoint,
+    ArchivedRedoEntry, BackupRedoReader, RedoBackupReadError, VolumeDurablePoint,
 };
 use quorate_volume::{
     ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, WritableVolume,
@@ -37,7 +37,7 @@ fn put(volume: &WritableVolume, unit: Vec<PageWrite>) -> Lsn {
 }
 
 /// Waits until the segments report the log as durable up to `lsn`.
-async fn complete(redo: &SegmentRedoReader, lsn: Lsn) -> VolumeDurablePoint {
+async fn complete(redo: &BackupRedoReader, lsn: Lsn) -> VolumeDurablePoint {
     let known = async {
         loop {
             if let Ok(complete) = redo.complete().await
@@ -51,7 +51,7 @@ async fn complete(redo: &SegmentRedoReader, lsn: Lsn) -> VolumeDurablePoint {
     tokio::time::timeout(DEADLINE, known).await.unwrap()
 }
 
-async fn read(redo: &SegmentRedoReader, after: Lsn, to: Lsn) -> Vec<RedoFileEntry> {
+async fn read(redo: &BackupRedoReader, after: Lsn, to: Lsn) -> Vec<ArchivedRedoEntry> {
     let complete = complete(redo, to).await;
     let mut reading = redo.read(&complete, after, UnixMillis::now()).await;
     let mut all = Vec::new();
@@ -77,7 +77,7 @@ async fn the_last_write_keeps_its_time_when_it_is_read_later() {
     let mut reading = redo.read(&complete, Lsn(0), later).await;
     let last = reading.next_entries().await.unwrap().pop();
     assert!(
-        matches!(last, Some(RedoFileEntry::TimeMark(end)) if end.lsn == lsn && end.at <= known)
+        matches!(last, Some(ArchivedRedoEntry::TimeMark(end)) if end.lsn == lsn && end.at <= known)
     );
 }
 
@@ -118,7 +118,7 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
     })
     .await;
     let entries = read(&region.redo(5), Lsn(0), last.0).await;
-    let Some(RedoFileEntry::TimeMark(end)) = entries.last() else {
+    let Some(ArchivedRedoEntry::TimeMark(end)) = entries.last() else {
         panic!("a moment is the end of what was read");
     };
     assert_eq!(end.lsn, last.0);
@@ -130,7 +130,7 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
     blocking(move || {
         let mut sink = VolumePageImporter::new(sunk, &present).unwrap();
         for entry in entries {
-            if let RedoFileEntry::Record(record) = entry {
+            if let ArchivedRedoEntry::Record(record) = entry {
                 sink.apply(record).unwrap();
             }
         }
@@ -163,10 +163,10 @@ async fn reading_goes_on_where_it_ended_with_a_zone_gone() {
         (volume, middle)
     })
     .await;
-    let count = |entries: &[RedoFileEntry]| {
+    let count = |entries: &[ArchivedRedoEntry]| {
         let records = entries
             .iter()
-            .filter(|e| matches!(e, RedoFileEntry::Record(_)));
+            .filter(|e| matches!(e, ArchivedRedoEntry::Record(_)));
         records.count()
     };
     let redo = region.redo(5);
@@ -216,6 +216,6 @@ async fn log_that_is_in_pages_alone_is_gone_and_what_is_held_is_not() {
     let complete = complete(&redo, last).await;
     let mut reading = redo.read(&complete, middle, UnixMillis::now()).await;
     let refused = reading.next_entries().await.unwrap_err();
-    assert!(matches!(refused, RedoSourceError::Gone(_)), "{refused}");
+    assert!(matches!(refused, RedoBackupReadError::Gone(_)), "{refused}");
     drop(volume);
 }

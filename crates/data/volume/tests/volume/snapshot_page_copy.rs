@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use quorate_volume::image::{
-    PageImageFileReader, PageImageFileWriter, SnapshotPageReader, VolumePageImporter,
+    PageImageFileReader, SnapshotPageFileWriter, SnapshotPageReader, VolumePageImporter,
 };
 use quorate_volume::protocol::PageId;
 use quorate_volume::{
@@ -46,7 +46,7 @@ fn all_of(pages: &impl PageDevice) -> BTreeMap<u64, Bytes> {
 
 fn to_part(view: &Arc<VolumeReadView>) -> Vec<u8> {
     let page_bytes = u32::try_from(view.page_bytes()).unwrap();
-    let mut part = PageImageFileWriter::new(Vec::new(), page_bytes).unwrap();
+    let mut part = SnapshotPageFileWriter::new(Vec::new(), page_bytes).unwrap();
     let mut source = SnapshotPageReader::new(view.clone()).unwrap();
     while let Some(pages) = source.next_pages().unwrap() {
         for (page, bytes) in pages {

@@ -14,10 +14,12 @@ use quorate_network::{AddressReport, FloatingAddress};
 use quorate_steering::{all_connections, cut};
 
 use super::FloatingDriverDependencies;
-use crate::frames::{self, ReceivedFrame};
+use crate::address_ownership_state::{
+    AddressOwnershipStateMachine, AddressTenureAction, TenureConditions,
+};
+use crate::frames::{self, ParsedNeighbourOrSynFrame};
 use crate::links::{EthernetInterface, HostLinks};
 use crate::sockets::NeighbourSockets;
-use crate::tenure::{AddressOwnershipStateMachine, AddressTenureAction, TenureConditions};
 use crate::tickle_acks::{TickleAckSender, tickle_own_clients};
 use crate::tun_device::FloatingAddressTunDevice;
 
@@ -286,13 +288,13 @@ impl<'a> HeldAddresses<'a> {
     /// Handles a frame that arrived on the link with this index. Returns whether a tenure has changed.
     pub(super) fn receive(
         &mut self,
-        (frame, index): (ReceivedFrame, usize),
+        (frame, index): (ParsedNeighbourOrSynFrame, usize),
         links: &HostLinks,
     ) -> bool {
         let (from, address) = match frame {
-            ReceivedFrame::Question { from, target } => (from, target),
-            ReceivedFrame::Claim(from) => (from, from.address),
-            ReceivedFrame::Syn { .. } => return false,
+            ParsedNeighbourOrSynFrame::Question { from, target } => (from, target),
+            ParsedNeighbourOrSynFrame::Claim(from) => (from, from.address),
+            ParsedNeighbourOrSynFrame::Syn { .. } => return false,
         };
         let has_lease = self.config.lease.is_held();
         let Some(holding) = self
@@ -305,7 +307,7 @@ impl<'a> HeldAddresses<'a> {
         let Some(link) = links.of(address).filter(|it| it.address.ifindex() == index) else {
             return false;
         };
-        if matches!(frame, ReceivedFrame::Claim(_)) {
+        if matches!(frame, ParsedNeighbourOrSynFrame::Claim(_)) {
             holding
                 .tenure
                 .note_claim(from.mac, Instant::now(), has_lease);

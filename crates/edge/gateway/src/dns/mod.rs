@@ -18,7 +18,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
-use self::resolver_check::HostResolverMonitor;
+use self::resolver_check::HostsFileUpdater;
 use crate::relay::Relay;
 
 pub use hosts_file::remove_hosts;
@@ -29,7 +29,7 @@ const FIRST_POLL: Duration = Duration::from_secs(2);
 /// The mechanism by which a host resolves the endpoints' names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum EndpointNameResolution {
+pub enum DnsResolverOrHostsFile {
     /// The host's resolver forwards queries for endpoint names to Quorate's DNS server.
     Resolver,
     /// The host resolves endpoint names from this hosts file, as in `/etc/hosts`, which the gateway keeps up to date.
@@ -38,7 +38,7 @@ pub enum EndpointNameResolution {
 
 /// Starts the DNS server for a relay's endpoints, and has the relay advertise names while this host resolves them.
 ///
-/// `note` is the file that records the host's [`EndpointNameResolution`], once DNS is set up. Returns the DNS server's address.
+/// `note` is the file that records the host's [`DnsResolverOrHostsFile`], once DNS is set up. Returns the DNS server's address.
 ///
 /// # Errors
 /// The outer error if the port for delegated zones is taken. The inner one if the other is; the hosts file is maintained all the
@@ -55,7 +55,7 @@ pub async fn start(
         serve::start(names.clone(), *at, stop).await?;
     }
     let listens = serve::start(names.clone(), names.config.listen, stop).await;
-    let mut check = HostResolverMonitor::new(names, note);
+    let mut check = HostsFileUpdater::new(names, note);
     // Test DNS resolution before the first request, so that the API keeps reporting DNS names across a restart. A slow resolver
     // is not waited for.
     let first = tokio::time::timeout(FIRST_POLL, check.poll()).await;

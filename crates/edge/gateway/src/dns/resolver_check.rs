@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use super::EndpointNameResolution;
+use super::DnsResolverOrHostsFile;
 use super::hosts_file;
 use super::name_table::DnsNameTable;
 
@@ -21,21 +21,21 @@ const POLLS_BETWEEN: u32 = 30;
 const MISSES_MAX: u32 = 3;
 
 /// The task that maintains Quorate's entries in the hosts file, and makes the API report DNS names while this host resolves them.
-pub(super) struct HostResolverMonitor {
+pub(super) struct HostsFileUpdater {
     names: Arc<DnsNameTable>,
     note: PathBuf,
     /// Consecutive failed lookups.
     misses: u32,
     polls: u32,
     /// How this host resolves the endpoints' DNS names, as of the last poll.
-    way: Option<EndpointNameResolution>,
+    way: Option<DnsResolverOrHostsFile>,
     /// The last poll's error, kept so that it is logged once.
     trouble: Option<String>,
 }
 
-impl HostResolverMonitor {
-    pub(super) fn new(names: Arc<DnsNameTable>, note: PathBuf) -> HostResolverMonitor {
-        HostResolverMonitor {
+impl HostsFileUpdater {
+    pub(super) fn new(names: Arc<DnsNameTable>, note: PathBuf) -> HostsFileUpdater {
+        HostsFileUpdater {
             names,
             note,
             misses: MISSES_MAX,
@@ -82,16 +82,16 @@ impl HostResolverMonitor {
     fn update_hosts_file(&mut self) -> io::Result<bool> {
         let before = std::mem::replace(&mut self.way, read(&self.note)?);
         match &self.way {
-            Some(EndpointNameResolution::Hosts(file)) => {
+            Some(DnsResolverOrHostsFile::Hosts(file)) => {
                 let mut all = self.names.relay.names();
                 all.insert(self.names.probe.clone(), self.names.config.listen.ip());
                 hosts_file::keep(file, &all)?;
             }
-            Some(EndpointNameResolution::Resolver) => {}
+            Some(DnsResolverOrHostsFile::Resolver) => {}
             None => {
                 // The DNS setup was just removed together with Quorate's hosts entries. Remove them again, since this task may have
                 // rewritten them meanwhile.
-                if let Some(EndpointNameResolution::Hosts(file)) = before {
+                if let Some(DnsResolverOrHostsFile::Hosts(file)) = before {
                     hosts_file::remove_hosts(&file)?;
                 }
             }
@@ -110,7 +110,7 @@ fn report(names: &DnsNameTable, found: bool) {
 }
 
 /// Reads this host's recorded DNS setup, if any.
-fn read(note: &Path) -> io::Result<Option<EndpointNameResolution>> {
+fn read(note: &Path) -> io::Result<Option<DnsResolverOrHostsFile>> {
     match std::fs::read(note) {
         Ok(text) => Ok(Some(serde_json::from_slice(&text)?)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -17,7 +17,7 @@ use quorate_wire::service::{AuthenticatedApiCall, AwsService, LocalOrUpstreamHan
 use quorate_wire::sigv4::{CredentialScope, SignedRequest, session_token};
 use serde_json::Value;
 
-use crate::forward::UpstreamRequestBody;
+use crate::aws_forwarding::UpstreamRequestBody;
 use crate::front_door::body::{self, BufferedBody};
 use crate::front_door::connection_slots::ConnectionSlotGuard;
 use crate::front_door::request_handler::{ApiHttpResponse, ApiListenerState, reply};

@@ -8,7 +8,7 @@ use tokio::sync::{Notify, watch};
 use quorate_iam::Authorizer;
 use quorate_wire::service::AwsService;
 
-use crate::forward::AwsCallForwarder;
+use crate::aws_forwarding::AwsCallForwarder;
 use crate::front_door::browser_pages::BrowserPages;
 use crate::front_door::health_and_metrics::MetricsPage;
 use crate::front_door::test_mode::TestMode;

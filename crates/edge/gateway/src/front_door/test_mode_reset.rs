@@ -9,7 +9,7 @@ use http::request::Parts;
 use http::{Method, StatusCode, Uri};
 use quorate_wire::error::ApiRequestRejection;
 
-use crate::forward::{AwsCallForwarder, DEFAULT, UpstreamRequestBody};
+use crate::aws_forwarding::{AwsCallForwarder, DEFAULT, UpstreamRequestBody};
 use crate::front_door::responses;
 use crate::front_door::swappable_services::{ApiBackendSwitch, ApiBackends};
 use crate::front_door::test_mode::{RESET_PATH, refuse_foreign_pages};

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::{ApiBackendSwitch, ApiBackends, FrontDoor, FrontDoorConfig, MetricsPage};
-use crate::forward::AwsCallForwarder;
+use crate::aws_forwarding::AwsCallForwarder;
 
 const SECRET: &str = "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY";
 const DEADLINE: Duration = Duration::from_secs(20);

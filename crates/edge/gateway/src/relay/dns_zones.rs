@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use quorate_base::RegionName;
 use quorate_control::{CatalogError, EndpointAddress, NAME_DOMAINS, View, api_name};
-use quorate_network::{ApiAddress, EndpointHostKind, RegionNetworkSettings};
+use quorate_network::{ApiAddress, EndpointHostKind, PublishedNetworkSnapshot};
 
 use crate::relay::config::RelayConfig;
 
@@ -40,7 +40,7 @@ pub(crate) struct RegionDnsInputs {
 
 impl RegionDnsInputs {
     pub(crate) fn read(view: &View, config: &RelayConfig) -> Result<RegionDnsInputs, CatalogError> {
-        let hosts = RegionNetworkSettings::read(view)?;
+        let hosts = PublishedNetworkSnapshot::read(view)?;
         let delegated = hosts
             .gateways()
             .filter(|it| it.naming == EndpointHostKind::Delegated);

@@ -7,7 +7,7 @@ use quorate_base::{BoxedFuture, RegionName};
 
 /// Serves some database endpoints inside the gateway, such as those of DB proxies, instead of relaying them. The relay still
 /// accepts their connections, and limits their number.
-pub trait LocalEndpointServer: Send + Sync {
+pub trait InGatewayEndpointHandler: Send + Sync {
     /// Whether the gateway itself serves this endpoint, instead of relaying it.
     fn serves(&self, endpoint_id: &str) -> bool;
 

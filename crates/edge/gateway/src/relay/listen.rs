@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::relay::connection::relay_connection;
-use crate::relay::kernel_steering::steer;
+use crate::relay::kernel_relay_bypass::steer;
 use crate::relay::port_reservations::{bind, bind_floating};
 use crate::relay::source_filter::ConnectionAddresses;
 use crate::relay::state::RelayEndpointState;

@@ -18,11 +18,11 @@ pub(crate) const FLOATING_RESERVATION: Duration = Duration::from_secs(15);
 
 /// Listeners on reserved ports whose endpoint records have not appeared yet, each with its expiration time.
 #[derive(Default)]
-pub(crate) struct PendingEndpointListeners {
+pub(crate) struct ReservedPortListeners {
     held: Mutex<HashMap<EndpointAddress, (TcpListener, Instant)>>,
 }
 
-impl PendingEndpointListeners {
+impl ReservedPortListeners {
     /// Binds `wanted`, else its port on the first address where that is free, else the first free port of the range; none if all
     /// are taken. `owned` has the addresses of existing endpoints, whether or not they are currently bound.
     pub(crate) fn reserve(

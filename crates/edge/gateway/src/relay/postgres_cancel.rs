@@ -17,7 +17,7 @@ const CANCEL_BYTES_MIN: usize = 16;
 const CANCEL_CODE: [u8; 4] = [0x04, 0xd2, 0x16, 0x2e];
 
 /// Delivers PostgreSQL cancel requests to the node that runs the target database.
-pub trait PostgresCancelHandler: Send + Sync {
+pub trait PostgresCancelRouter: Send + Sync {
     /// Hands on a cancel request that came to an endpoint. As in PostgreSQL nothing is answered,
     /// whether it worked or not.
     fn deliver<'a>(

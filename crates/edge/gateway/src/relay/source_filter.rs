@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_control::EndpointAddress;
-use quorate_firewall::{Firewall, PortRule, PortRules};
+use quorate_firewall::{FilterRulesByPort, Firewall, PortRule};
 use quorate_network::SourceRestriction;
 use tokio::task::AbortHandle;
 
@@ -117,7 +117,7 @@ impl SecurityGroupFilter {
             let (label, sources) = (it.resource.clone(), it.sources.clone());
             (config.listens_at(*at), PortRule { label, sources })
         };
-        let rules: PortRules = restrictions.iter().map(rule).collect();
+        let rules: FilterRulesByPort = restrictions.iter().map(rule).collect();
         let is_exact = rules.keys().all(|at| !at.ip().is_unspecified());
         let filter = self.clone();
         let applied = tokio::task::spawn_blocking(move || filter.firewall().apply(&rules)).await;

@@ -17,12 +17,12 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::gateway_served_endpoints::LocalEndpointServer;
+use super::gateway_served_endpoints::InGatewayEndpointHandler;
 use crate::relay::config::RelayConfig;
 use crate::relay::dns_zones::{DnsZonesSnapshot, RegionDnsInputs};
 use crate::relay::endpoint_connections::EndpointConnections;
-use crate::relay::port_reservations::{FLOATING_RESERVATION, PendingEndpointListeners};
-use crate::relay::postgres_cancel::PostgresCancelHandler;
+use crate::relay::port_reservations::{FLOATING_RESERVATION, ReservedPortListeners};
+use crate::relay::postgres_cancel::PostgresCancelRouter;
 use crate::relay::source_filter::SecurityGroupFilter;
 use crate::relay::stats::{EndpointRelayStatus, RelayStats, RelayStatsSnapshot};
 use crate::relay::threads::RelayThreads;
@@ -39,11 +39,11 @@ pub(crate) struct RelayState {
     pub(crate) lanes: RelayThreads,
     /// The Tokio runtime on which the relay was started. It runs listeners and cancel requests.
     pub(crate) control: Handle,
-    pub(crate) cancels: Option<Arc<dyn PostgresCancelHandler>>,
+    pub(crate) cancels: Option<Arc<dyn PostgresCancelRouter>>,
     /// The kernel's connection steering; none if it is unsupported or disabled.
     pub(crate) steering: Option<BpfSteeringProgram>,
-    pub(super) reservations: PendingEndpointListeners,
-    terminator: Mutex<Option<Arc<dyn LocalEndpointServer>>>,
+    pub(super) reservations: ReservedPortListeners,
+    terminator: Mutex<Option<Arc<dyn InGatewayEndpointHandler>>>,
     lines: Mutex<BTreeMap<(RegionName, String), Arc<RelayEndpointState>>>,
     regions: Mutex<BTreeMap<RegionName, (Arc<SecurityGroupFilter>, RegionDnsInputs)>>,
     /// A counter that is incremented whenever an endpoint is added, removed or moved, or its name leads elsewhere.
@@ -97,7 +97,7 @@ impl Relay {
     /// Outside of a tokio runtime.
     pub fn start(
         config: RelayConfig,
-        cancels: Option<Arc<dyn PostgresCancelHandler>>,
+        cancels: Option<Arc<dyn PostgresCancelRouter>>,
         shutdown: CancellationToken,
     ) -> io::Result<Relay> {
         let invalid = |why| io::Error::new(io::ErrorKind::InvalidInput, why);
@@ -113,7 +113,7 @@ impl Relay {
             lanes,
             control: Handle::current(),
             cancels,
-            reservations: PendingEndpointListeners::default(),
+            reservations: ReservedPortListeners::default(),
             lines: Mutex::default(),
             regions: Mutex::default(),
             terminator: Mutex::default(),
@@ -221,7 +221,7 @@ impl Relay {
     }
 
     /// Registers the handler for endpoints that the gateway serves itself, such as DB proxies. Call it before `follow`.
-    pub fn set_terminator(&self, terminator: Arc<dyn LocalEndpointServer>) {
+    pub fn set_terminator(&self, terminator: Arc<dyn InGatewayEndpointHandler>) {
         *self.shared.terminator() = Some(terminator);
     }
 
@@ -318,7 +318,7 @@ impl EndpointAllocator for Relay {
 impl RelayState {
     pub(crate) fn terminator(
         &self,
-    ) -> std::sync::MutexGuard<'_, Option<Arc<dyn LocalEndpointServer>>> {
+    ) -> std::sync::MutexGuard<'_, Option<Arc<dyn InGatewayEndpointHandler>>> {
         self.terminator
             .lock()
             .expect("no holder of the lock panics")

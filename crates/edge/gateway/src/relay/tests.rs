@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::postgres_readiness::GREETING;
-use super::{PostgresCancelHandler, Relay, RelayConfig, RelayStatsSnapshot};
+use super::{PostgresCancelRouter, Relay, RelayConfig, RelayStatsSnapshot};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 const ID: &str = "rds:orders";
@@ -38,7 +38,7 @@ type RecordedCancelRequest = (String, RegionName, SocketAddr, Vec<u8>);
 
 struct RecordingCancelHandler(mpsc::UnboundedSender<RecordedCancelRequest>);
 
-impl PostgresCancelHandler for RecordingCancelHandler {
+impl PostgresCancelRouter for RecordingCancelHandler {
     fn deliver<'a>(
         &'a self,
         endpoint_id: &'a str,
@@ -72,7 +72,7 @@ fn own_block() -> u16 {
 
 fn world(
     change: impl FnOnce(&mut RelayConfig),
-    cancels: Option<Arc<dyn PostgresCancelHandler>>,
+    cancels: Option<Arc<dyn PostgresCancelRouter>>,
 ) -> RelayFixture {
     let held = own_block();
     let first = held + 1;

@@ -3,7 +3,7 @@
 use tempfile::TempDir;
 
 use quorate_archive::ArchiveConfig;
-use quorate_control::RegionSecret;
+use quorate_control::NamedRegionSecret;
 
 use super::*;
 use crate::archive_key::FoundingHostSecrets;
@@ -39,7 +39,7 @@ pub(crate) async fn archive_with(bytes: &'static [u8]) -> (TempDir, Archive) {
 async fn store(
     archive: &Archive,
     history: CatalogTimeline,
-    catalog: CatalogWorkingCopy,
+    catalog: CatalogRewriteDraft,
 ) -> ObjectName {
     let region = "us-east-1".parse().unwrap();
     let name = name_of(&region, &history).unwrap();
@@ -82,7 +82,7 @@ async fn a_released_copy_gives_its_records_authority_and_object_keys() {
         catalog.read(CatalogTimeline::ID).unwrap(),
         Some(history(42, 9))
     );
-    let secret: RegionSecret = catalog.read("folders").unwrap().unwrap();
+    let secret: NamedRegionSecret = catalog.read("folders").unwrap().unwrap();
     assert_eq!(secret.text, "fake secret");
     let office = FoundingHostSecrets::open(&catalog, &key).unwrap();
     assert_eq!(office.ca.certificate_pem(), "fake certificate");
@@ -106,7 +106,7 @@ async fn secrets_are_only_in_the_encrypted_part_and_are_left_out_without_a_key()
         assert!(
             copy.backups()
                 .unwrap()
-                .changes_since(&CatalogWorkingCopy::default())
+                .changes_since(&CatalogRewriteDraft::default())
                 .is_empty()
         );
         catalog.discard::<ArchiveKeysRecord>(ArchiveKeysRecord::ID);
@@ -116,8 +116,8 @@ async fn secrets_are_only_in_the_encrypted_part_and_are_left_out_without_a_key()
 #[tokio::test]
 async fn a_damaged_copy_gives_way_to_the_one_before_but_never_to_another_history() {
     let (folder, archive) = archive_with(RELEASED).await;
-    store(&archive, history(7, 1), CatalogWorkingCopy::default()).await;
-    let tenth = store(&archive, history(42, 10), CatalogWorkingCopy::default()).await;
+    store(&archive, history(7, 1), CatalogRewriteDraft::default()).await;
+    let tenth = store(&archive, history(42, 10), CatalogRewriteDraft::default()).await;
     for (expected, next) in [([11, 110], tenth.as_str()), ([11, 99], NAME)] {
         let copies = CatalogBackup::newest(&archive).await.unwrap();
         assert_eq!(Vec::from_iter(copies.iter().map(|it| it.token)), expected);
@@ -130,7 +130,7 @@ async fn a_damaged_copy_gives_way_to_the_one_before_but_never_to_another_history
 #[tokio::test]
 async fn a_copy_of_a_newer_release_does_not_give_way_to_an_older_one() {
     let (_folder, archive) = archive_with(b"QCAT\x02").await;
-    store(&archive, history(42, 8), CatalogWorkingCopy::default()).await;
+    store(&archive, history(42, 8), CatalogRewriteDraft::default()).await;
     let why = CatalogBackup::newest(&archive).await.err().unwrap();
     assert!(why.to_string().contains("newer release"), "{why}");
 }

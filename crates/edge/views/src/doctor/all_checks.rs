@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use quorate_base::RegionName;
 use quorate_installation::config::InstallationConfig;
-use quorate_installation::delivery_targets::ConfiguredReceivers;
+use quorate_installation::delivery_targets::DeliveryTargetNames;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 
 use super::{
-    DoctorFinding, archive, clocks, confinement, disk, engines, kernel, ports, privileges,
+    DoctorFinding, archive, clocks, confinement, disk, engines, gateway_ports, kernel, privileges,
 };
 use crate::status::{RegionStatus, region_status};
 
@@ -32,7 +32,7 @@ pub async fn examine(layout: &DataFolder, config: &InstallationConfig) -> Vec<Do
     // Skip the gateway's port and TLS checks on a host that runs only a node.
     let has_node_alone = !regions.is_empty() && regions.iter().all(is_node_alone);
     if !has_node_alone {
-        findings.extend(ports::ports(config, running.as_ref()).await);
+        findings.extend(gateway_ports::ports(config, running.as_ref()).await);
         findings.extend(super::tls::tls(config, running.as_ref()));
     }
     findings.extend(archive::place(layout, config, has_node_alone));
@@ -56,9 +56,9 @@ pub async fn examine(layout: &DataFolder, config: &InstallationConfig) -> Vec<Do
 async fn of_region(
     layout: &DataFolder,
     name: &RegionName,
-    receivers: Option<&ConfiguredReceivers>,
+    receivers: Option<&DeliveryTargetNames>,
 ) -> anyhow::Result<Vec<DoctorFinding>> {
-    let region = GatewayRegionClients::follow(layout, name)?;
+    let region = GatewayInternalRpcClients::follow(layout, name)?;
     let status = region_status(
         name,
         &region.remote,
@@ -102,7 +102,7 @@ fn copies(status: &RegionStatus) -> DoctorFinding {
     DoctorFinding::warning("region", lacks.join(" "), remedy)
 }
 
-fn undelivered(status: &RegionStatus, receivers: &ConfiguredReceivers) -> Option<DoctorFinding> {
+fn undelivered(status: &RegionStatus, receivers: &DeliveryTargetNames) -> Option<DoctorFinding> {
     let names = Vec::from_iter(status.undelivered(receivers).into_keys());
     (!names.is_empty()).then(|| {
         DoctorFinding::warning(

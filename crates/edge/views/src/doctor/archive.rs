@@ -7,7 +7,7 @@ use std::path::Path;
 use quorate_archive::ArchiveConfig;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_recovery::{ArchiveKeyPresence, key_state};
 
 use crate::doctor::DoctorFinding;
@@ -55,7 +55,7 @@ pub(super) fn place(
 
 pub(super) async fn key(
     layout: &DataFolder,
-    region: &GatewayRegionClients,
+    region: &GatewayInternalRpcClients,
 ) -> anyhow::Result<DoctorFinding> {
     const CHECK: &str = "archive key";
     const REMEDY: &str =

@@ -1,9 +1,9 @@
 //! The checks of `quorate doctor` on the API's TLS: plain HTTP beyond loopback, and the certificate that the operator supplies.
 
 use quorate_base::UnixMillis;
+use quorate_installation::api_tls_settings::CertificateFiles;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::RunningProcessRecord;
-use quorate_installation::tls::CertificateFiles;
 
 use super::DoctorFinding;
 

@@ -1,7 +1,7 @@
 //! Metrics of each DB instance, cluster and cache as a whole: whether it accepts writes, and how many of its copies are ready.
 
 use quorate_control::{CatalogError, StoredRecord, View};
-use quorate_elasticache::model::{Cache, CacheKind};
+use quorate_elasticache::model::{Cache, CacheApiResourceKind};
 use quorate_rds::model::KmsKeyLock;
 use quorate_rds::model::{Instance, cluster_named};
 use quorate_volume::protocol::WRITE_QUORUM;
@@ -169,7 +169,7 @@ fn of_cache(
         id: id.clone(),
         status: record.status.of_group().to_owned(),
         members: rows(region, is_own),
-        is_serving: (record.kind != CacheKind::Memcached).then_some(true),
+        is_serving: (record.kind != CacheApiResourceKind::Memcached).then_some(true),
         volume: None,
     }
 }

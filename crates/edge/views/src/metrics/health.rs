@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{CatalogError, NodeSessionStatus, RemoteCatalog};
-use quorate_dynamodb::status_report::TableStatusReport;
+use quorate_dynamodb::operator_table_status::TableStatusReport;
 use quorate_network::REFUSALS_KEY;
 
 use crate::metrics::backups::backups;
@@ -14,64 +14,64 @@ use crate::metrics::{family, kind_of};
 use crate::status::RegionStatus;
 
 /// A Prometheus gauge's name and help text.
-type MetricFamily = (&'static str, &'static str);
+type GaugeNameAndHelp = (&'static str, &'static str);
 
-const CATALOG_UP: MetricFamily = (
+const CATALOG_UP: GaugeNameAndHelp = (
     "catalog_up",
     "Whether the region's catalog answered with a quorum.",
 );
-const TAKES_WRITES: MetricFamily = (
+const TAKES_WRITES: GaugeNameAndHelp = (
     "resource_takes_writes",
     "Whether the resource has a running writer, or each of its partitions a leader.",
 );
-const COPIES: MetricFamily = (
+const COPIES: GaugeNameAndHelp = (
     "resource_copies",
     "Members, segments or replicas of partitions that the resource has a place for.",
 );
-const COPIES_READY: MetricFamily = (
+const COPIES_READY: GaugeNameAndHelp = (
     "resource_ready_copies",
     "Copies of the resource that run and are in sync.",
 );
-const DISK_FREE: MetricFamily = (
+const DISK_FREE: GaugeNameAndHelp = (
     "node_disk_free_bytes",
     "Free space of the file system that holds the node's folder.",
 );
-const DISK_SIZE: MetricFamily = (
+const DISK_SIZE: GaugeNameAndHelp = (
     "node_disk_size_bytes",
     "Size of the file system that holds the node's folder.",
 );
-const DAMAGED: MetricFamily = (
+const DAMAGED: GaugeNameAndHelp = (
     "node_damaged_copies",
     "Copies on the node that are known to be damaged, and are not yet replaced or removed.",
 );
-const RETIRED: MetricFamily = (
+const RETIRED: GaugeNameAndHelp = (
     "node_retired_copies",
     "Copies on the node that were replaced within the last day, and are kept.",
 );
-const BACKUP_LAG: MetricFamily = (
+const BACKUP_LAG: GaugeNameAndHelp = (
     "backup_lag_seconds",
     "Age of the latest point in time to which the resource can be restored.",
 );
-const BACKUP_FAILING: MetricFamily = (
+const BACKUP_FAILING: GaugeNameAndHelp = (
     "backup_failing",
     "Whether the last trial restore failed, or a table's backup is stuck.",
 );
 
-const ADDRESS_HELD: MetricFamily = (
+const ADDRESS_HELD: GaugeNameAndHelp = (
     "floating_address_held",
     "Whether a host answers at the floating address, and no other machine does.",
 );
-const ADDRESSES_SPARE: MetricFamily = (
+const ADDRESSES_SPARE: GaugeNameAndHelp = (
     "floating_addresses_spare",
     "Floating addresses that no endpoint uses.",
 );
-const NODE_REFUSALS: MetricFamily = (
+const NODE_REFUSALS: GaugeNameAndHelp = (
     "node_security_group_refusals_total",
     "Connections to engines' own ports that security groups refused.",
 );
 
 /// One region's health samples, each with its metric family, its labels other than the region, and its value.
-pub(super) struct HealthGaugeSamples(Vec<(MetricFamily, String, u64)>);
+pub(super) struct HealthGaugeSamples(Vec<(GaugeNameAndHelp, String, u64)>);
 
 impl HealthGaugeSamples {
     /// The samples for a region whose catalog does not respond.
@@ -128,7 +128,7 @@ impl HealthGaugeSamples {
         Ok(samples)
     }
 
-    fn add(&mut self, family: MetricFamily, labels: &str, value: Option<u64>) {
+    fn add(&mut self, family: GaugeNameAndHelp, labels: &str, value: Option<u64>) {
         let sample = value.map(|value| (family, labels.to_owned(), value));
         self.0.extend(sample);
     }

@@ -30,7 +30,7 @@ impl Record for DegradationEventRecord {
     const VERSION: u32 = 1;
 }
 
-pub(super) struct RedundancyMonitor {
+pub(super) struct RedundancyLossNotifier {
     pub(super) catalog: Catalog,
     pub(super) owner: RegionAccount,
     pub(super) recorder: MetricRecorder,
@@ -39,7 +39,7 @@ pub(super) struct RedundancyMonitor {
     pub(super) seen: BTreeSet<String>,
 }
 
-impl RedundancyMonitor {
+impl RedundancyLossNotifier {
     pub(super) async fn poll(&mut self, status: &RegionStatus) -> Result<(), CatalogError> {
         let view = self.catalog.view();
         let now = UnixMillis::now();

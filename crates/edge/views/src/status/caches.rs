@@ -3,8 +3,8 @@
 use quorate_base::NodeId;
 use quorate_control::{NodeSessionStatus, StoredRecord};
 use quorate_elasticache::model::{
-    Cache, CacheKind, HostSentinelsReport, MemberNumber, MemberReport, NodeSentinelAddresses,
-    ReportedEngineState, Shard, ShardMember, ShardNumber, WATCH_KEY,
+    Cache, CacheApiResourceKind, HostSentinelsReport, MemberNumber, MemberReport,
+    NodeSentinelAddresses, ReportedEngineState, Shard, ShardMember, ShardNumber, WATCH_KEY,
 };
 
 use super::region::{MemberStatusRow, NodeSentinelStatus, word};
@@ -59,12 +59,12 @@ fn row(
     let cache = &stored.record;
     let leads = shard.primary == Some(number);
     let id = match cache.kind {
-        CacheKind::LoneNode => stored.id.clone(),
-        CacheKind::Memcached => format!("{}-{:04}", stored.id, number.0),
-        CacheKind::ReplicationGroup if cache.settings.cluster_mode => {
+        CacheApiResourceKind::LoneNode => stored.id.clone(),
+        CacheApiResourceKind::Memcached => format!("{}-{:04}", stored.id, number.0),
+        CacheApiResourceKind::ReplicationGroup if cache.settings.cluster_mode => {
             format!("{}-{:04}-{:03}", stored.id, shard_number.0, number.0)
         }
-        CacheKind::ReplicationGroup => format!("{}-{:03}", stored.id, number.0),
+        CacheApiResourceKind::ReplicationGroup => format!("{}-{:03}", stored.id, number.0),
     };
     let follows = report.filter(|report| report.engine == ReportedEngineState::Following);
     let linked = follows.and_then(|report| report.link).is_some_and(|l| l.up);
@@ -78,11 +78,13 @@ fn row(
         shard: Some(shard_number.0),
         kind: "cache-node",
         status: match cache.kind {
-            CacheKind::ReplicationGroup => cache.status.of_group().to_owned(),
-            CacheKind::LoneNode | CacheKind::Memcached => cache.status.of_cluster().to_owned(),
+            CacheApiResourceKind::ReplicationGroup => cache.status.of_group().to_owned(),
+            CacheApiResourceKind::LoneNode | CacheApiResourceKind::Memcached => {
+                cache.status.of_cluster().to_owned()
+            }
         },
         role: match (cache.kind, leads) {
-            (CacheKind::Memcached, _) => "node",
+            (CacheApiResourceKind::Memcached, _) => "node",
             (_, true) => "primary",
             (_, false) => "replica",
         },

@@ -1,7 +1,7 @@
 //! The conditions that a region must still meet before it can lose another zone: nodes that are down, and copies that are behind.
 
 use quorate_base::NodeId;
-use quorate_dynamodb::status_report::TableStatusReport;
+use quorate_dynamodb::operator_table_status::TableStatusReport;
 use quorate_rds::model::KmsKeyLock;
 
 use super::{ClusterVolumeStatus, MemberStatusRow, RegionStatus, SegmentHealthState};

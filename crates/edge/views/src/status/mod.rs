@@ -2,9 +2,9 @@
 
 mod caches;
 mod clusters;
-mod deliveries;
+mod delivery_settings;
 mod missing_redundancy;
-mod multi_az;
+mod multi_az_clusters;
 mod region;
 mod resource_summaries;
 mod volumes;

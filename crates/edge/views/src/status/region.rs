@@ -6,20 +6,22 @@ use serde::Serialize;
 
 use quorate_base::{Epoch, NodeId, RegionName, ZoneName};
 use quorate_control::{NodeRecord, NodeSessionStatus, RemoteCatalog, StoredRecord};
-use quorate_dynamodb::status_report::{TableStatusCollector, TableStatusReport};
+use quorate_dynamodb::operator_table_status::{TableStatusCollector, TableStatusReport};
 use quorate_elasticache::model::{Cache, NodeSentinelAddresses, SentinelCacheView};
 use quorate_installation::network_settings::EXPOSING_SERVICES;
 use quorate_network::NetworkStatus;
 use quorate_rds::blue_green::BlueGreenDeployment;
 use quorate_rds::clusters::model::{Cluster, VolumeRecord};
 use quorate_rds::global::GlobalCluster;
-use quorate_rds::model::{EventSubscription, Instance, MemberReport, TopologyRole, reported_name};
+use quorate_rds::model::{
+    EventSubscription, Instance, MemberReport, PrimaryOrStandby, reported_name,
+};
 use quorate_rds::proxies::Proxy;
 
 use super::caches;
 use super::clusters::{self, ClusterStatus};
-use super::deliveries::ResourceDeliverySettings;
-use super::multi_az;
+use super::delivery_settings::ResourceDeliverySettings;
+use super::multi_az_clusters;
 use super::resource_summaries::{self, ResourceSummary};
 use super::volumes::{self, ClusterVolumeStatus};
 
@@ -205,7 +207,7 @@ pub async fn region_status(
         clusters: clusters
             .iter()
             .map(clusters::cluster)
-            .chain(instances.iter().filter_map(multi_az::cluster))
+            .chain(instances.iter().filter_map(multi_az_clusters::cluster))
             .collect(),
         sentinels: sentinels
             .iter()
@@ -247,9 +249,9 @@ fn members<'a>(
             .and_then(|s| s.observed.get(&MemberReport::key(&instance.resource_id)))
             .and_then(|bytes| serde_json::from_slice(bytes).ok());
         let role = match topology.role_of(node)? {
-            TopologyRole::Primary if instance.source.is_some() => "replica",
-            TopologyRole::Primary => "primary",
-            TopologyRole::Standby => "standby",
+            PrimaryOrStandby::Primary if instance.source.is_some() => "replica",
+            PrimaryOrStandby::Primary => "primary",
+            PrimaryOrStandby::Standby => "standby",
         };
         let row = MemberStatusRow {
             id: stored.id.clone(),
@@ -274,7 +276,7 @@ fn members<'a>(
             endpoint_host: instance.endpoint.host,
             detail: report.and_then(|r| r.detail),
         };
-        Some(multi_az::named(stored, row))
+        Some(multi_az_clusters::named(stored, row))
     };
     topology.members.keys().filter_map(row).collect()
 }

@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use quorate_base::RegionName;
 use quorate_control::{EndpointAddress, StoredRecord};
-use quorate_elasticache::api::request_params::{SERVERLESS, table_of};
-use quorate_elasticache::model::{Cache, CacheKind};
+use quorate_elasticache::api::request_param_tables::{SERVERLESS, table_of};
+use quorate_elasticache::model::{Cache, CacheApiResourceKind};
 use quorate_network::NetworkStatus;
 use quorate_rds::blue_green::BlueGreenDeployment;
 use quorate_rds::clusters::model::Cluster;
@@ -15,11 +15,11 @@ use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{Instance, reported_name};
 use quorate_rds::proxies::Proxy;
 use quorate_rds_api::deployment_status;
-use quorate_rds_api::request_params::{
+use quorate_rds_api::request_param_tables::{
     AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS,
 };
 
-use super::deliveries::ResourceDeliverySettings;
+use super::delivery_settings::ResourceDeliverySettings;
 
 /// A DB instance, a DB cluster, a DB proxy, a blue/green deployment, a global cluster or a cache.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -195,9 +195,9 @@ pub(super) fn of_cache(stored: &StoredRecord<Cache>) -> ResourceSummary {
     };
     let (kind, status) = match cache.kind {
         _ if is_serverless => ("serverless-cache", cache.status.of_serverless()),
-        CacheKind::ReplicationGroup => ("replication-group", cache.status.of_group()),
-        CacheKind::LoneNode => ("cache-cluster", cache.status.of_cluster()),
-        CacheKind::Memcached => ("memcached", cache.status.of_cluster()),
+        CacheApiResourceKind::ReplicationGroup => ("replication-group", cache.status.of_group()),
+        CacheApiResourceKind::LoneNode => ("cache-cluster", cache.status.of_cluster()),
+        CacheApiResourceKind::Memcached => ("memcached", cache.status.of_cluster()),
     };
     ResourceSummary {
         id: stored.id.clone(),

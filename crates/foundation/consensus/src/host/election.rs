@@ -7,7 +7,7 @@ use crate::single_group_types::VoterId;
 
 /// A replica's knowledge of its Raft group's leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum KnownLeaderState {
+pub(crate) enum LeaderLivenessForElection {
     /// This replica is the leader or is not a voter, so it never starts an election.
     NotMine,
     /// The group has had no leader since this instant.
@@ -35,18 +35,17 @@ pub(crate) struct ElectionTimeouts {
 
 /// Decides whether this replica starts an election. `sent_at` is when it last started one.
 pub(crate) fn decide_to_campaign(
-    seen: &KnownLeaderState,
+    seen: &LeaderLivenessForElection,
     sent_at: BootTime,
     patience: ElectionTimeouts,
     now: BootTime,
 ) -> bool {
     let past = |since: BootTime, wait: Duration| now.since(since.max(sent_at)) >= wait;
     match seen {
-        KnownLeaderState::NotMine => false,
-        KnownLeaderState::Nobody { since } | KnownLeaderState::Leaving { since } => {
-            past(*since, patience.silence)
-        }
-        KnownLeaderState::Leader { heard, gone, .. } => {
+        LeaderLivenessForElection::NotMine => false,
+        LeaderLivenessForElection::Nobody { since }
+        | LeaderLivenessForElection::Leaving { since } => past(*since, patience.silence),
+        LeaderLivenessForElection::Leader { heard, gone, .. } => {
             past(*heard, patience.silence)
                 || gone.is_some_and(|since| past(since, patience.restart))
         }
@@ -66,8 +65,8 @@ mod tests {
         BootTime::default() + Duration::from_millis(ms)
     }
 
-    fn leader(heard: u64, gone: Option<u64>) -> KnownLeaderState {
-        KnownLeaderState::Leader {
+    fn leader(heard: u64, gone: Option<u64>) -> LeaderLivenessForElection {
+        LeaderLivenessForElection::Leader {
             leader: 2,
             heard: at(heard),
             gone: gone.map(at),
@@ -78,10 +77,22 @@ mod tests {
     fn a_replica_asks_for_votes_when_its_leader_is_gone() {
         let never = at(0);
         let cases = [
-            (KnownLeaderState::NotMine, 50_000, false),
-            (KnownLeaderState::Nobody { since: at(1_000) }, 1_999, false),
-            (KnownLeaderState::Nobody { since: at(1_000) }, 2_000, true),
-            (KnownLeaderState::Leaving { since: at(1_000) }, 2_000, true),
+            (LeaderLivenessForElection::NotMine, 50_000, false),
+            (
+                LeaderLivenessForElection::Nobody { since: at(1_000) },
+                1_999,
+                false,
+            ),
+            (
+                LeaderLivenessForElection::Nobody { since: at(1_000) },
+                2_000,
+                true,
+            ),
+            (
+                LeaderLivenessForElection::Leaving { since: at(1_000) },
+                2_000,
+                true,
+            ),
             (leader(1_000, None), 1_999, false),
             (leader(1_000, None), 2_000, true),
             (leader(1_000, Some(1_000)), 1_099, false),
@@ -98,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_replica_that_just_asked_waits_its_time_again() {
-        let seen = KnownLeaderState::Nobody { since: at(0) };
+        let seen = LeaderLivenessForElection::Nobody { since: at(0) };
         assert!(!decide_to_campaign(&seen, at(1_500), PATIENCE, at(2_400)));
         assert!(decide_to_campaign(&seen, at(1_500), PATIENCE, at(2_500)));
     }

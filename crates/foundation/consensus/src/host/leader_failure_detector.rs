@@ -10,7 +10,7 @@ use crate::host::boot_clock::BootTime;
 use crate::host::config::{
     FORM_RETRY_MS, FORM_TRIES_MAX, OUTRANKED_FACTOR, REELECT_MS, RaftHostConfig, SUCCEED_TRIES,
 };
-use crate::host::election::{ElectionTimeouts, KnownLeaderState, decide_to_campaign};
+use crate::host::election::{ElectionTimeouts, LeaderLivenessForElection, decide_to_campaign};
 use crate::host::openraft_type_config::{LeaderId, Vote};
 use crate::host::peer_client::LastPeerContact;
 use crate::host::replica::OpenraftServerMetrics;
@@ -161,7 +161,9 @@ impl LeaderFailureDetector {
             return ElectionAction::Rest;
         }
         let seen = self.seen(now, heard);
-        if matches!(seen, KnownLeaderState::Leader { gone: None, .. }) && self.quick_tries > 0 {
+        if matches!(seen, LeaderLivenessForElection::Leader { gone: None, .. })
+            && self.quick_tries > 0
+        {
             // The group has a leader, so stop the quick election retries, which would depose it.
             self.quick_tries = 0;
             self.draw_timeouts();
@@ -173,7 +175,7 @@ impl LeaderFailureDetector {
         self.quick_tries = match seen {
             // The leader is known to be dead, so allow some elections with a short timeout. Other replicas campaign too, and the
             // votes may be split.
-            KnownLeaderState::Leader { gone: Some(_), .. } => SUCCEED_TRIES,
+            LeaderLivenessForElection::Leader { gone: Some(_), .. } => SUCCEED_TRIES,
             _ => self.quick_tries.saturating_sub(1),
         };
         self.draw_timeouts();
@@ -187,16 +189,18 @@ impl LeaderFailureDetector {
         &self,
         now: BootTime,
         heard: impl Fn(VoterId) -> Option<LastPeerContact>,
-    ) -> KnownLeaderState {
+    ) -> LeaderLivenessForElection {
         let since = self.since;
         match self.role {
-            CachedRaftRole::Idle => KnownLeaderState::NotMine,
-            CachedRaftRole::Unformed | CachedRaftRole::Alone => KnownLeaderState::Nobody { since },
-            CachedRaftRole::Follows(_, false) => KnownLeaderState::Leaving { since },
+            CachedRaftRole::Idle => LeaderLivenessForElection::NotMine,
+            CachedRaftRole::Unformed | CachedRaftRole::Alone => {
+                LeaderLivenessForElection::Nobody { since }
+            }
+            CachedRaftRole::Follows(_, false) => LeaderLivenessForElection::Leaving { since },
             CachedRaftRole::Follows(..)
                 if self.remembered == Some(self.vote) && now.since(since) > GREETING_WAIT =>
             {
-                KnownLeaderState::Nobody { since }
+                LeaderLivenessForElection::Nobody { since }
             }
             CachedRaftRole::Follows(leader, true) => {
                 let heard = heard(leader).unwrap_or_default();
@@ -206,7 +210,7 @@ impl LeaderFailureDetector {
                     .map(|(_, incarnation)| incarnation);
                 let restarted = incarnation.is_some() && heard.incarnation != incarnation;
                 let stopped = self.stopped.filter(|(id, _)| *id == self.vote.leader_id);
-                KnownLeaderState::Leader {
+                LeaderLivenessForElection::Leader {
                     leader,
                     heard: heard.at.max(since),
                     gone: heard

@@ -22,11 +22,11 @@ use crate::host::blocking;
 use crate::host::incoming_snapshot_file::SnapshotFile;
 use crate::host::log::{GroupLog, LogValueDecodeError, decode, encode};
 use crate::host::openraft_type_config::{
-    CommandResponses, GroupId, HostedLogEntry, LeaderId, LogId, SnapshotMeta, StorageError,
+    CommandResponses, GroupId, LeaderId, LogId, OpenraftLogEntry, SnapshotMeta, StorageError,
     StoredMembership, Types,
 };
-use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
+use crate::host::received_snapshot_files::UninstalledSnapshotStore;
 use crate::host::state_machine::{DurableStateMachine, LoggedCommand};
 use crate::single_group_types::VoterNodeAddress;
 
@@ -153,8 +153,9 @@ impl DurableMachineAdapter {
 
     /// Applies Raft log entries in batches that are split at membership changes. The applied position stored with each batch then
     /// names the voters in force for its commands.
-    fn apply_now(&mut self, entries: &[HostedLogEntry]) -> io::Result<Vec<CommandResponses>> {
-        let changes = |entry: &HostedLogEntry| matches!(entry.payload, EntryPayload::Membership(_));
+    fn apply_now(&mut self, entries: &[OpenraftLogEntry]) -> io::Result<Vec<CommandResponses>> {
+        let changes =
+            |entry: &OpenraftLogEntry| matches!(entry.payload, EntryPayload::Membership(_));
         let mut answers = Vec::with_capacity(entries.len());
         for same_voters in entries.chunk_by(|_, next| !changes(next)) {
             answers.extend(self.apply_chunk(same_voters)?);
@@ -162,7 +163,7 @@ impl DurableMachineAdapter {
         Ok(answers)
     }
 
-    fn apply_chunk(&mut self, entries: &[HostedLogEntry]) -> io::Result<Vec<CommandResponses>> {
+    fn apply_chunk(&mut self, entries: &[OpenraftLogEntry]) -> io::Result<Vec<CommandResponses>> {
         let damaged = || io::Error::other("an entry's commands are damaged");
         let mut commands = Vec::new();
         let mut counts = Vec::with_capacity(entries.len());
@@ -211,10 +212,10 @@ impl RaftStateMachine<Types> for DurableMachineAdapter {
 
     async fn apply<I>(&mut self, entries: I) -> Result<Vec<CommandResponses>, StorageError>
     where
-        I: IntoIterator<Item = HostedLogEntry> + OptionalSend,
+        I: IntoIterator<Item = OpenraftLogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let entries: Vec<HostedLogEntry> = entries.into_iter().collect();
+        let entries: Vec<OpenraftLogEntry> = entries.into_iter().collect();
         if !self.follower_delay.is_zero() && !self.log.leads() {
             tokio::time::sleep(self.follower_delay).await;
         }

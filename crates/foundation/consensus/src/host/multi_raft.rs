@@ -28,16 +28,16 @@ use crate::host::open_replica::{
 use crate::host::openraft_network::GroupNetworkFactory;
 use crate::host::openraft_type_config::{GroupId, Raft};
 use crate::host::peer_client::PeerClientContext;
-use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
 use crate::host::receive_snapshot::SnapshotReceiver;
+use crate::host::received_snapshot_files::UninstalledSnapshotStore;
 use crate::host::registry::GroupRegistry;
-use crate::host::replica::{FollowerProbeDeadline, GroupReplica, GroupReplicaParts};
+use crate::host::replica::{FullHeartbeatDeadline, GroupReplica, GroupReplicaParts};
 use crate::host::send_snapshot::SnapshotSender;
 use crate::host::state_machine::DurableStateMachine;
 use crate::host::transport::{self, RaftTransport};
 use crate::host::{background_tasks, blocking, proposer};
-use crate::post_restart_election::PostRestartElection;
+use crate::restart_election_wait::RestartElectionVoteBarrier;
 use crate::single_group_types::{VoterId, VoterNodeAddress};
 use crate::single_group_voter::GroupError;
 
@@ -328,9 +328,9 @@ impl MultiRaftHost {
             pace: pace.clone(),
             follower_delay: self.config.follower_delay,
         };
-        let probe = Arc::new(FollowerProbeDeadline::default());
+        let probe = Arc::new(FullHeartbeatDeadline::default());
         let is_new = !log.has_voted() && !origin.as_ref().is_some_and(|origin| origin.has_served);
-        let first_election = Arc::new(PostRestartElection::new(!is_new));
+        let first_election = Arc::new(RestartElectionVoteBarrier::new(!is_new));
         let network = GroupNetworkFactory {
             log: log.clone(),
             first_election: first_election.clone(),

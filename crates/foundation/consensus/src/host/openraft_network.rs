@@ -20,9 +20,9 @@ use crate::host::openraft_type_config::{
     AppendRequest, AppendResponse, GroupId, Types, Vote, VoteRequest, VoteResponse,
 };
 use crate::host::peer_client::{PeerClient, PeerClientContext};
-use crate::host::replica::FollowerProbeDeadline;
+use crate::host::replica::FullHeartbeatDeadline;
 use crate::host::send_snapshot::SnapshotSender;
-use crate::post_restart_election::PostRestartElection;
+use crate::restart_election_wait::RestartElectionVoteBarrier;
 use crate::single_group_types::{VoterId, VoterNodeAddress};
 
 type RaftRpcError = RPCError<VoterId, VoterNodeAddress, RaftError<VoterId>>;
@@ -39,8 +39,8 @@ pub(crate) struct GroupNetworkFactory {
     pub(crate) hub: Arc<PeerClientContext>,
     pub(crate) group: GroupId,
     pub(crate) log: GroupLog,
-    pub(crate) probe: Arc<FollowerProbeDeadline>,
-    pub(crate) first_election: Arc<PostRestartElection>,
+    pub(crate) probe: Arc<FullHeartbeatDeadline>,
+    pub(crate) first_election: Arc<RestartElectionVoteBarrier>,
     pub(crate) snapshots: Arc<SnapshotSender>,
 }
 
@@ -50,9 +50,9 @@ pub(crate) struct GroupPeerClient {
     post: Arc<PeerClient>,
     silence: Duration,
     log: GroupLog,
-    first_election: Arc<PostRestartElection>,
+    first_election: Arc<RestartElectionVoteBarrier>,
     group: GroupId,
-    probe: Arc<FollowerProbeDeadline>,
+    probe: Arc<FullHeartbeatDeadline>,
     snapshots: Arc<SnapshotSender>,
 }
 

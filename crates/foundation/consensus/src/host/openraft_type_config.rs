@@ -32,7 +32,7 @@ openraft::declare_raft_types!(
         SnapshotData = SnapshotFile,
 );
 
-pub(crate) type HostedLogEntry = openraft::Entry<Types>;
+pub(crate) type OpenraftLogEntry = openraft::Entry<Types>;
 pub(crate) type LogId = openraft::LogId<VoterId>;
 pub(crate) type LeaderId = openraft::LeaderId<VoterId>;
 pub(crate) type Vote = openraft::Vote<VoterId>;

@@ -139,11 +139,11 @@ struct QueuedRaftMessage {
     group: GroupId,
     ask: RaftRequest,
     bytes: usize,
-    waiting: PeerResponseHandling,
+    waiting: RaftResponseRecipient,
 }
 
 /// The handling of a peer's response to a queued Raft message.
-enum PeerResponseHandling {
+enum RaftResponseRecipient {
     /// A caller waits for the response.
     Asker(oneshot::Sender<Result<RaftResponse, RpcError>>),
     /// An empty Raft append that only carries the commit index. Nobody waits for its reply, and it is resent if it is lost.
@@ -238,7 +238,7 @@ impl PeerClient {
                 group,
                 ask,
                 bytes,
-                waiting: PeerResponseHandling::Asker(answer),
+                waiting: RaftResponseRecipient::Asker(answer),
             });
             self.start_lane(&mut queue);
         }
@@ -315,8 +315,8 @@ impl PeerClient {
         for outgoing in taken {
             // Skip a message whose caller has stopped waiting.
             let wanted = match &outgoing.waiting {
-                PeerResponseHandling::Asker(asker) => !asker.is_closed(),
-                PeerResponseHandling::Notice(_) => true,
+                RaftResponseRecipient::Asker(asker) => !asker.is_closed(),
+                RaftResponseRecipient::Notice(_) => true,
             };
             if wanted {
                 answers.push((outgoing.group, outgoing.waiting));
@@ -338,8 +338,8 @@ impl PeerClient {
                 (None, None) => Err(self.unreachable("it left out an answer")),
             };
             match waiting {
-                PeerResponseHandling::Asker(asker) => drop(asker.send(answer)),
-                PeerResponseHandling::Notice(append) => self.check_notice(group, *append, &answer),
+                RaftResponseRecipient::Asker(asker) => drop(asker.send(answer)),
+                RaftResponseRecipient::Notice(append) => self.check_notice(group, *append, &answer),
             }
         }
     }
@@ -481,7 +481,7 @@ fn take_bundle(queue: &mut PeerSendQueue) -> Vec<QueuedRaftMessage> {
     {
         taken.push(QueuedRaftMessage {
             group,
-            waiting: PeerResponseHandling::Notice(Box::new(append.clone())),
+            waiting: RaftResponseRecipient::Notice(Box::new(append.clone())),
             ask: RaftRequest::Append(append),
             bytes: 0,
         });

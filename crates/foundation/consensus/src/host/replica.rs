@@ -21,7 +21,7 @@ use crate::host::peer_client::PeerClientContext;
 use crate::host::poison::PoisonFlag;
 use crate::host::proposer::Proposal;
 use crate::host::state_machine::DurableStateMachine;
-use crate::post_restart_election::PostRestartElection;
+use crate::restart_election_wait::RestartElectionVoteBarrier;
 use crate::single_group_types::{VoterId, VoterNodeAddress};
 use crate::single_group_voter::{GroupError, LeadershipStatus};
 
@@ -35,11 +35,11 @@ const YIELD_TIME: Duration = Duration::from_millis(1_500);
 /// The time until which a Raft leader probes its followers with full heartbeats, whose replies openraft sees. Otherwise it sends
 /// only one-way updates of the commit index.
 #[derive(Default)]
-pub(crate) struct FollowerProbeDeadline {
+pub(crate) struct FullHeartbeatDeadline {
     until: AtomicU64,
 }
 
-impl FollowerProbeDeadline {
+impl FullHeartbeatDeadline {
     pub(crate) fn is_wanted(&self) -> bool {
         BootTime::now().0 < self.until.load(Ordering::Relaxed)
     }
@@ -67,8 +67,8 @@ pub(crate) struct GroupReplica {
     pub(crate) applied: Arc<watch::Sender<Option<LogId>>>,
     pub(crate) pace: Arc<StateMachineFlushTrigger>,
     pub(crate) origin: Option<InitialVoters>,
-    pub(crate) probe: Arc<FollowerProbeDeadline>,
-    pub(crate) first_election: Arc<PostRestartElection>,
+    pub(crate) probe: Arc<FullHeartbeatDeadline>,
+    pub(crate) first_election: Arc<RestartElectionVoteBarrier>,
     pub(crate) poll: Mutex<LeaderFailureDetector>,
     /// Allows only one quorum confirmation of leadership at a time. Reads that wait for it reuse the lease that it obtains.
     pub(crate) round: tokio::sync::Mutex<()>,
@@ -95,8 +95,8 @@ pub(crate) struct GroupReplicaParts {
     pub(crate) applied: Arc<watch::Sender<Option<LogId>>>,
     pub(crate) pace: Arc<StateMachineFlushTrigger>,
     pub(crate) origin: Option<InitialVoters>,
-    pub(crate) probe: Arc<FollowerProbeDeadline>,
-    pub(crate) first_election: Arc<PostRestartElection>,
+    pub(crate) probe: Arc<FullHeartbeatDeadline>,
+    pub(crate) first_election: Arc<RestartElectionVoteBarrier>,
     pub(crate) poll: LeaderFailureDetector,
     pub(crate) proposals: mpsc::Sender<Proposal>,
 }

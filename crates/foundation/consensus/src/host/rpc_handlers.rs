@@ -17,7 +17,7 @@ use crate::host::messages::{
 use crate::host::multi_raft::{CAUGHT_UP_WITHIN, MultiRaftHost};
 use crate::host::openraft_type_config::{AppendRequest, GroupId, Vote, VoteRequest, VoteResponse};
 use crate::host::replica::GroupReplica;
-use crate::post_restart_election::PostRestartElection;
+use crate::restart_election_wait::RestartElectionVoteBarrier;
 use crate::single_group_types::VoterNodeAddress;
 use crate::single_group_voter::GroupError;
 
@@ -198,7 +198,7 @@ impl GroupReplica {
                 RaftResponse::Refused(String::from("a joining replica needs a snapshot first"))
             }
             RaftRequest::Append(rpc) => {
-                let catches_up = PostRestartElection::is_caught_up_by(&rpc);
+                let catches_up = RestartElectionVoteBarrier::is_caught_up_by(&rpc);
                 let leader = rpc.vote.leader_id;
                 match self.raft.append_entries(rpc).await {
                     Ok(answer) => {

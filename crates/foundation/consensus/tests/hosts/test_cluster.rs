@@ -16,7 +16,9 @@ use quorate_consensus::{
     LoggedCommand, MultiRaftHost, RaftHostConfig, VoterNodeAddress,
 };
 use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
-use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
+use quorate_region::{
+    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessTlsIdentity,
+};
 use tokio::runtime::Runtime;
 
 /// Longest wait for a condition.
@@ -213,7 +215,7 @@ impl RaftTestCluster {
 
     pub(crate) async fn start_host(&mut self, at: usize) {
         let own = self.voter(at);
-        let identity = ProcessIdentity::for_node(&self.ca, &self.map, &own.node).unwrap();
+        let identity = ProcessTlsIdentity::for_node(&self.ca, &self.map, &own.node).unwrap();
         let caller = Arc::new(RpcClient::new(&identity).unwrap());
         let kept_caller = caller.clone();
         let config = RaftHostConfig {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use fjall::{UserKey, UserValue};
 
-use super::database::SharedEncryptionState;
+use super::database_handle::SharedEncryptionState;
 
 /// Rows in the order of their keys. Cheap to clone.
 #[derive(Clone)]

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use fjall::{Keyspace, UserKey};
 
-use super::database::EncryptedDatabaseState;
+use super::database_handle::EncryptedDatabaseInner;
 
 /// The size limits of one batch of the encryption migration, which blocks writers.
 const STEP_ROWS_MAX: usize = 256;
@@ -16,9 +16,9 @@ const STEP_BYTES_MAX: usize = 1 << 20;
 
 /// A process-wide registry of the databases that still hold unencrypted values. The node encrypts them, but has no direct handle on
 /// them.
-static UNFINISHED: Mutex<Vec<Weak<EncryptedDatabaseState>>> = Mutex::new(Vec::new());
+static UNFINISHED: Mutex<Vec<Weak<EncryptedDatabaseInner>>> = Mutex::new(Vec::new());
 
-pub(super) fn register(database: &Arc<EncryptedDatabaseState>) {
+pub(super) fn register(database: &Arc<EncryptedDatabaseInner>) {
     if !database.mark.is_complete() {
         UNFINISHED
             .lock()
@@ -28,23 +28,23 @@ pub(super) fn register(database: &Arc<EncryptedDatabaseState>) {
 }
 
 /// An open database that may hold unencrypted values.
-pub struct PartlyEncryptedDatabase(Arc<EncryptedDatabaseState>);
+pub struct DatabaseAwaitingEncryption(Arc<EncryptedDatabaseInner>);
 
-impl PartlyEncryptedDatabase {
+impl DatabaseAwaitingEncryption {
     /// This process's databases below a folder that may hold unencrypted values.
-    pub fn below(folder: &Path) -> Vec<PartlyEncryptedDatabase> {
+    pub fn below(folder: &Path) -> Vec<DatabaseAwaitingEncryption> {
         let all = UNFINISHED.lock().unwrap_or_else(PoisonError::into_inner);
         all.iter()
             .filter_map(Weak::upgrade)
             .filter(|open| open.folder.starts_with(folder) && !open.mark.is_complete())
-            .map(PartlyEncryptedDatabase)
+            .map(DatabaseAwaitingEncryption)
             .collect()
     }
 
     /// Encrypts an older release's plaintext values, and removes the files that held them. Blocks, and sleeps half of the time to
     /// limit its load.
     pub fn encrypt(&self) -> fjall::Result<()> {
-        let EncryptedDatabaseState {
+        let EncryptedDatabaseInner {
             db,
             folder,
             mark,
@@ -143,13 +143,17 @@ mod tests {
         };
         let wanted = |n: u32| [Some(OLD.as_bytes()), Some(b"new"), None][n as usize % 3];
         let (rows, db) = open();
-        PartlyEncryptedDatabase::below(folder)[0]
+        DatabaseAwaitingEncryption::below(folder)[0]
             .step(rows.raw(), Bound::Unbounded)
             .unwrap();
         drop((rows, db));
         let (rows, db) = open();
         std::thread::scope(|threads| {
-            threads.spawn(|| PartlyEncryptedDatabase::below(folder)[0].encrypt().unwrap());
+            threads.spawn(|| {
+                DatabaseAwaitingEncryption::below(folder)[0]
+                    .encrypt()
+                    .unwrap()
+            });
             for n in (0..ROWS).map(|n| n * 7_919 % ROWS).filter(|n| n % 3 > 0) {
                 let mut batch = db.batch();
                 match wanted(n) {
@@ -159,7 +163,7 @@ mod tests {
                 batch.commit().unwrap();
             }
         });
-        assert!(!shows_old_values(folder) && PartlyEncryptedDatabase::below(folder).is_empty());
+        assert!(!shows_old_values(folder) && DatabaseAwaitingEncryption::below(folder).is_empty());
         drop((rows, db));
         assert!(
             EncryptedDatabase::open(folder, &Cipher::new(EncryptionKey::random()), |builder| {

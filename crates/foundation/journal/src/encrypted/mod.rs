@@ -3,7 +3,7 @@
 //!
 //! Invariants
 //! - Every value is written encrypted, with its key as associated data.
-//! - A value that does not decrypt counts as an older release's plaintext until [`PartlyEncryptedDatabase::encrypt`] has finished. Afterwards
+//! - A value that does not decrypt counts as an older release's plaintext until [`DatabaseAwaitingEncryption::encrypt`] has finished. Afterwards
 //!   it counts as corruption.
 
 #![expect(
@@ -11,10 +11,10 @@
     reason = "fjall's errors, and damage for a value that does not open"
 )]
 
-mod database;
+mod database_handle;
 mod keyspace;
 mod migration;
 
-pub use database::{DatabaseReadSnapshot, EncryptedDatabase, EncryptedWriteBatch};
+pub use database_handle::{DatabaseReadSnapshot, EncryptedDatabase, EncryptedWriteBatch};
 pub use keyspace::{EncryptedKeyspace, EncryptedRow};
-pub use migration::PartlyEncryptedDatabase;
+pub use migration::DatabaseAwaitingEncryption;

@@ -24,7 +24,7 @@ use super::frame_io;
 use super::same_host;
 use super::server::NOT_COUNTED;
 use super::tls::{LANE_PROTOCOL, client_config};
-use crate::identity::{IdentityError, ProcessIdentity, node_name};
+use crate::identity::{IdentityError, ProcessTlsIdentity, node_name};
 use crate::node_directory::CachedNodeDirectory;
 
 /// Longest wait for a connection and its handshake.
@@ -76,7 +76,7 @@ impl RpcClient {
     ///
     /// # Errors
     /// When the identity's certificates cannot be used.
-    pub fn new(identity: &ProcessIdentity) -> Result<RpcClient, IdentityError> {
+    pub fn new(identity: &ProcessTlsIdentity) -> Result<RpcClient, IdentityError> {
         let tls = TlsConnector::from(client_config(identity)?);
         Ok(RpcClient {
             tls,

@@ -80,7 +80,7 @@ fn path(name: &SameHostHandshakeToken) -> String {
 }
 
 /// A same-host RPC client that got a one-time token, and has not connected yet.
-struct ExpectedLocalClient {
+struct PendingSameHostHandshake {
     requester: AuthenticatedRpcCaller,
     answer: SameHostHandshakeToken,
     since: Instant,
@@ -91,7 +91,7 @@ struct ExpectedLocalClient {
 pub(super) struct SameHostListener {
     name: SameHostHandshakeToken,
     listener: Arc<UnixListener>,
-    awaited: Arc<Mutex<HashMap<SameHostHandshakeToken, ExpectedLocalClient>>>,
+    awaited: Arc<Mutex<HashMap<SameHostHandshakeToken, PendingSameHostHandshake>>>,
 }
 
 impl SameHostListener {
@@ -119,7 +119,7 @@ impl SameHostListener {
         if awaited.len() >= WORDS_MAX {
             return Err(String::from("too many callers come at a time"));
         }
-        let caller = ExpectedLocalClient {
+        let caller = PendingSameHostHandshake {
             requester,
             answer: ticket.answer,
             since: Instant::now(),

@@ -24,7 +24,7 @@ use super::frame_io;
 use super::same_host::{self, SameHostListener};
 use super::server_connection::RpcServerConnection;
 use super::tls::{LANE_PROTOCOL, server_config};
-use crate::identity::{IdentityError, NEIGHBOUR_SUFFIX, ProcessIdentity, node_name, peer_name};
+use crate::identity::{IdentityError, NEIGHBOUR_SUFFIX, ProcessTlsIdentity, node_name, peer_name};
 use crate::node_directory::CachedNodeDirectory;
 
 /// Longest wait for a caller's handshake.
@@ -175,7 +175,7 @@ impl RpcServer {
     /// When the address is taken or the identity's certificates cannot be used.
     pub async fn bind(
         address: SocketAddr,
-        identity: &ProcessIdentity,
+        identity: &ProcessTlsIdentity,
     ) -> Result<RpcServer, IdentityError> {
         let tls = TlsAcceptor::from(server_config(identity)?);
         let listener = TcpListener::bind(address)

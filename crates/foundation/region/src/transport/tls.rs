@@ -8,7 +8,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
-use crate::identity::{IdentityError, ProcessIdentity};
+use crate::identity::{IdentityError, ProcessTlsIdentity};
 
 /// The protocol's name and version (ALPN): a process of another version is refused in the handshake.
 const PROTOCOL: &[u8] = b"quorate/1";
@@ -21,7 +21,7 @@ fn tls_error(e: impl std::fmt::Display) -> IdentityError {
 }
 
 fn parts(
-    identity: &ProcessIdentity,
+    identity: &ProcessTlsIdentity,
 ) -> Result<
     (
         RootCertStore,
@@ -41,7 +41,7 @@ fn parts(
 
 /// Accepts callers that the region's CA vouches for, and nobody else.
 pub(crate) fn server_config(
-    identity: &ProcessIdentity,
+    identity: &ProcessTlsIdentity,
 ) -> Result<Arc<ServerConfig>, IdentityError> {
     let (roots, chain, key) = parts(identity)?;
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider())
@@ -59,7 +59,7 @@ pub(crate) fn server_config(
 
 /// Builds the mutual TLS configuration of an RPC client. It accepts only nodes whose certificate chains to the region's CA.
 pub(crate) fn client_config(
-    identity: &ProcessIdentity,
+    identity: &ProcessTlsIdentity,
 ) -> Result<Arc<ClientConfig>, IdentityError> {
     let (roots, chain, key) = parts(identity)?;
     let mut config = ClientConfig::builder_with_provider(provider())

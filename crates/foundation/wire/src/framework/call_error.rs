@@ -8,11 +8,11 @@ use crate::in_process_client::ServiceErrorResponse;
 use crate::query::QueryParseError;
 
 /// The result of an operation.
-pub type OperationResult = Result<Value, ApiCallError>;
+pub type OperationResult = Result<Value, ApiHandlerError>;
 
 /// Why an API call is refused. Its message is returned to the caller.
 #[derive(Debug, thiserror::Error)]
-pub enum ApiCallError {
+pub enum ApiHandlerError {
     /// The request body cannot be parsed in the service's protocol.
     #[error("The request cannot be read: {0}.")]
     Unreadable(String),
@@ -58,7 +58,7 @@ pub enum ApiCallError {
 
 type StatusAndCode = (StatusCode, &'static str);
 
-/// A service's status and code for each variant of [`ApiCallError`].
+/// A service's status and code for each variant of [`ApiHandlerError`].
 #[allow(missing_docs, reason = "the fields have the variants' names")]
 pub struct ErrorCodeTable {
     pub unreadable: StatusAndCode,
@@ -93,23 +93,23 @@ impl ErrorCodeTable {
 
     /// The error that the client gets.
     #[must_use]
-    pub fn error(&self, refusal: &ApiCallError) -> ApiRequestRejection {
+    pub fn error(&self, refusal: &ApiHandlerError) -> ApiRequestRejection {
         let (status, code) = match refusal {
-            ApiCallError::Unreadable(_) => self.unreadable,
-            ApiCallError::Missing(_) => self.missing,
-            ApiCallError::WrongType(_) => self.wrong_type,
-            ApiCallError::BadToken(_) => self.bad_token,
-            ApiCallError::Invalid(_) => self.invalid,
-            ApiCallError::NotFound(_) => self.not_found,
-            ApiCallError::Conflict(_) => self.conflict,
-            ApiCallError::Quota(_) => self.quota,
-            ApiCallError::NotOffered(_) => self.not_offered,
-            ApiCallError::Service(refused) if refused.code == self.not_found.1 => self.not_found,
-            ApiCallError::Service(refused) if refused.status.is_client_error() => self.invalid,
-            ApiCallError::Service(_)
-            | ApiCallError::Unavailable(_)
-            | ApiCallError::Contested(_) => self.unavailable,
-            ApiCallError::Coded(error) => (error.status, error.code),
+            ApiHandlerError::Unreadable(_) => self.unreadable,
+            ApiHandlerError::Missing(_) => self.missing,
+            ApiHandlerError::WrongType(_) => self.wrong_type,
+            ApiHandlerError::BadToken(_) => self.bad_token,
+            ApiHandlerError::Invalid(_) => self.invalid,
+            ApiHandlerError::NotFound(_) => self.not_found,
+            ApiHandlerError::Conflict(_) => self.conflict,
+            ApiHandlerError::Quota(_) => self.quota,
+            ApiHandlerError::NotOffered(_) => self.not_offered,
+            ApiHandlerError::Service(refused) if refused.code == self.not_found.1 => self.not_found,
+            ApiHandlerError::Service(refused) if refused.status.is_client_error() => self.invalid,
+            ApiHandlerError::Service(_)
+            | ApiHandlerError::Unavailable(_)
+            | ApiHandlerError::Contested(_) => self.unavailable,
+            ApiHandlerError::Coded(error) => (error.status, error.code),
         };
         ApiRequestRejection {
             status,
@@ -119,10 +119,10 @@ impl ErrorCodeTable {
     }
 }
 
-impl ApiCallError {
+impl ApiHandlerError {
     /// An error with HTTP status 400 and a service-specific code, for cases that [`ErrorCodeTable`] does not cover.
-    pub fn coded(code: &'static str, why: impl ToString) -> ApiCallError {
-        ApiCallError::Coded(ApiRequestRejection {
+    pub fn coded(code: &'static str, why: impl ToString) -> ApiHandlerError {
+        ApiHandlerError::Coded(ApiRequestRejection {
             status: StatusCode::BAD_REQUEST,
             code,
             message: why.to_string(),
@@ -130,15 +130,15 @@ impl ApiCallError {
     }
 }
 
-impl From<QueryParseError> for ApiCallError {
-    fn from(error: QueryParseError) -> ApiCallError {
-        ApiCallError::coded(error.code(), error)
+impl From<QueryParseError> for ApiHandlerError {
+    fn from(error: QueryParseError) -> ApiHandlerError {
+        ApiHandlerError::coded(error.code(), error)
     }
 }
 
 /// Returns a validation error unless the condition holds.
-pub fn require(holds: bool, why: impl FnOnce() -> String) -> Result<(), ApiCallError> {
+pub fn require(holds: bool, why: impl FnOnce() -> String) -> Result<(), ApiHandlerError> {
     holds
         .then_some(())
-        .ok_or_else(|| ApiCallError::Invalid(why()))
+        .ok_or_else(|| ApiHandlerError::Invalid(why()))
 }

@@ -4,9 +4,12 @@ use bytes::Bytes;
 use http::{HeaderMap, Response};
 use serde_json::{Map, Value};
 
-use super::{ApiCallError, ErrorCodeTable, Input, OperationOutput, RawParameters, ServiceProtocol};
+use super::{
+    ApiHandlerError, ErrorCodeTable, Input, OperationOutput, ServiceProtocol,
+    UnparsedJsonParameters,
+};
 use crate::call_permissions::{
-    AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
+    AuditedOperation, RequiredContextLevel, RequiredPermission, RequiredPermissionsFuture,
 };
 use crate::error::ApiRequestRejection;
 use crate::model::OperationEnum;
@@ -32,7 +35,9 @@ pub trait FrameworkServiceSpec: Sized + Send + Sync {
     type Input: Input;
 
     /// The operation's name, and its request parameters.
-    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+    fn decode(
+        call: &AuthenticatedApiCall,
+    ) -> Result<(String, Map<String, Value>), ApiHandlerError> {
         Self::FORMAT.decode(call)
     }
 
@@ -46,13 +51,13 @@ pub trait FrameworkServiceSpec: Sized + Send + Sync {
     fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> impl Future<Output = Result<Vec<RequiredPermission>, ApiCallError>> + Send;
+    ) -> impl Future<Output = Result<Vec<RequiredPermission>, ApiHandlerError>> + Send;
 
     /// Carries the operation out.
     fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> impl Future<Output = Result<OperationOutput, ApiCallError>> + Send;
+    ) -> impl Future<Output = Result<OperationOutput, ApiHandlerError>> + Send;
 }
 
 /// A call of an operation that is offered.
@@ -63,7 +68,7 @@ pub struct ParsedOperationCall<'a, A: FrameworkServiceSpec> {
     pub operation: A::Op,
     /// The operation's request parameters.
     pub input: A::Input,
-    given: RawParameters,
+    given: UnparsedJsonParameters,
 }
 
 impl<'a, A: FrameworkServiceSpec> ParsedOperationCall<'a, A> {
@@ -72,8 +77,8 @@ impl<'a, A: FrameworkServiceSpec> ParsedOperationCall<'a, A> {
         call: &'a AuthenticatedApiCall,
         operation: A::Op,
         members: Map<String, Value>,
-    ) -> Result<Self, ApiCallError> {
-        let mut given = RawParameters::new(operation.signature(), members);
+    ) -> Result<Self, ApiHandlerError> {
+        let mut given = UnparsedJsonParameters::new(operation.signature(), members);
         Ok(ParsedOperationCall {
             call,
             operation,
@@ -82,11 +87,11 @@ impl<'a, A: FrameworkServiceSpec> ParsedOperationCall<'a, A> {
         })
     }
 
-    fn read(call: &'a AuthenticatedApiCall) -> Result<Self, ApiCallError> {
+    fn read(call: &'a AuthenticatedApiCall) -> Result<Self, ApiHandlerError> {
         let (name, members) = A::decode(call)?;
         ParsedOperationCall::new(
             call,
-            A::Op::parse(&name).ok_or(ApiCallError::NotOffered(name))?,
+            A::Op::parse(&name).ok_or(ApiHandlerError::NotOffered(name))?,
             members,
         )
     }
@@ -95,13 +100,13 @@ impl<'a, A: FrameworkServiceSpec> ParsedOperationCall<'a, A> {
 async fn answer<A: FrameworkServiceSpec>(
     api: &A,
     call: &AuthenticatedApiCall,
-) -> Result<Response<Bytes>, ApiCallError> {
+) -> Result<Response<Bytes>, ApiHandlerError> {
     let parsed = ParsedOperationCall::<A>::read(call)?;
     if let Some((name, why)) = A::Input::REFUSED
         .iter()
         .find(|(name, _)| parsed.given.asks_for(name))
     {
-        return Err(ApiCallError::Invalid(format!(
+        return Err(ApiHandlerError::Invalid(format!(
             "{name} is not offered here: {why}."
         )));
     }
@@ -132,7 +137,7 @@ impl<A: FrameworkServiceSpec> AwsService for A {
     fn side(&self, call: &AuthenticatedApiCall) -> LocalOrUpstreamHandling {
         match ParsedOperationCall::read(call) {
             Ok(parsed) => self.route(&parsed),
-            Err(ApiCallError::NotOffered(_)) => LocalOrUpstreamHandling::There,
+            Err(ApiHandlerError::NotOffered(_)) => LocalOrUpstreamHandling::There,
             // Answer a malformed call here instead of forwarding it upstream, so that the client gets Quorate's parse error.
             Err(_) => LocalOrUpstreamHandling::Here,
         }
@@ -146,11 +151,11 @@ impl<A: FrameworkServiceSpec> AwsService for A {
         &'a self,
         call: &'a AuthenticatedApiCall,
         _: RequiredContextLevel,
-    ) -> PermissionsFuture<'a> {
+    ) -> RequiredPermissionsFuture<'a> {
         Box::pin(async move {
             let needs = match ParsedOperationCall::read(call) {
                 Ok(parsed) => self.permissions(&parsed).await,
-                Err(ApiCallError::NotOffered(_)) => Ok(Vec::new()),
+                Err(ApiHandlerError::NotOffered(_)) => Ok(Vec::new()),
                 Err(refusal) => Err(refusal),
             };
             needs.map_err(|refusal| A::CODES.error(&refusal))

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{ApiCallError, require};
+use super::{ApiHandlerError, require};
 
 /// Maximum nesting of a Query parameter's name. The deepest field is CloudWatch's
 /// `EntityMetricData.member.1.MetricData.member.1.Dimensions.member.1.Name`.
@@ -11,7 +11,7 @@ const DEPTH_MAX: usize = 10;
 /// Nests Query parameters into the object that a JSON client would have sent.
 pub fn nest(
     parameters: impl IntoIterator<Item = (impl AsRef<str>, Value)>,
-) -> Result<Map<String, Value>, ApiCallError> {
+) -> Result<Map<String, Value>, ApiHandlerError> {
     let mut root = Map::new();
     for (name, value) in parameters {
         let name = name.as_ref();

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 
 use quorate_base::UnixMillis;
 
-use super::{ApiCallError, nest};
+use super::{ApiHandlerError, nest};
 use crate::call_permissions::target_operation;
 use crate::error::ApiRequestRejection;
 use crate::protocol::{AwsWireProtocol, respond};
@@ -43,7 +43,7 @@ impl ServiceProtocol {
     pub fn decode(
         self,
         call: &AuthenticatedApiCall,
-    ) -> Result<(String, Map<String, Value>), ApiCallError> {
+    ) -> Result<(String, Map<String, Value>), ApiHandlerError> {
         if let ServiceProtocol::Query(_) = self {
             let form = QueryForm::of_request(&call.target, &call.body)?;
             let action = form
@@ -56,7 +56,7 @@ impl ServiceProtocol {
             ));
         }
         let members = serde_json::from_slice(&call.body)
-            .map_err(|_| ApiCallError::Unreadable("it is not a JSON object".into()))?;
+            .map_err(|_| ApiHandlerError::Unreadable("it is not a JSON object".into()))?;
         Ok((
             target_operation(call).unwrap_or_default().to_owned(),
             members,

@@ -5,7 +5,7 @@ use std::task::{Context, Poll, Waker};
 use serde_json::{Value, json};
 
 use super::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol, TokenPageRequest, by_position,
 };
 use crate::call_permissions::RequiredPermission;
@@ -44,14 +44,14 @@ impl FrameworkServiceSpec for SampleApi {
     async fn permissions(
         &self,
         _: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         Ok(Vec::new())
     }
 
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         let input = &parsed.input;
         let (items, next) =
             TokenPageRequest::new(input.limit.within(1..=9)?.unwrap_or(9), &input.marker)?

@@ -1,6 +1,6 @@
 //! Pagination of lists. A token is the key of the last item returned, so it stays valid if that item is deleted.
 
-use super::{ApiCallError, TrackedParameter};
+use super::{ApiHandlerError, TrackedParameter};
 
 /// The page that a request asks for.
 pub struct TokenPageRequest {
@@ -13,11 +13,11 @@ impl TokenPageRequest {
     pub fn new(
         size: u64,
         token: &TrackedParameter<String>,
-    ) -> Result<TokenPageRequest, ApiCallError> {
+    ) -> Result<TokenPageRequest, ApiHandlerError> {
         let after = token.non_empty().map(hex::decode).transpose();
         Ok(TokenPageRequest {
             size: usize::try_from(size).unwrap_or(usize::MAX),
-            after: after.map_err(|_| ApiCallError::BadToken(token.name))?,
+            after: after.map_err(|_| ApiHandlerError::BadToken(token.name))?,
         })
     }
 

@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use super::ApiCallError;
+use super::ApiHandlerError;
 use crate::model::OperationMetadata;
 
 /// The parameters of a service's requests. [`input!`](crate::input) implements it.
@@ -17,23 +17,23 @@ pub trait Input: Sized + Send + Sync {
     const REFUSED: &'static [(&'static str, &'static str)];
 
     /// Builds the typed input from the request parameters for which it has fields.
-    fn take(given: &mut RawParameters) -> Result<Self, ApiCallError>;
+    fn take(given: &mut UnparsedJsonParameters) -> Result<Self, ApiHandlerError>;
 }
 
 /// The parameters that a client has sent for one operation.
-pub struct RawParameters {
+pub struct UnparsedJsonParameters {
     signature: &'static OperationMetadata,
     left: Map<String, Value>,
     taken: Vec<(&'static str, Arc<AtomicBool>)>,
 }
 
-impl RawParameters {
+impl UnparsedJsonParameters {
     pub(super) fn new(
         signature: &'static OperationMetadata,
         mut left: Map<String, Value>,
-    ) -> RawParameters {
+    ) -> UnparsedJsonParameters {
         left.retain(|_, value| !value.is_null());
-        RawParameters {
+        UnparsedJsonParameters {
             signature,
             left,
             taken: Vec::new(),
@@ -45,7 +45,7 @@ impl RawParameters {
     pub fn take<T: DeserializeOwned>(
         &mut self,
         name: &'static str,
-    ) -> Result<TrackedParameter<T>, ApiCallError> {
+    ) -> Result<TrackedParameter<T>, ApiHandlerError> {
         let Some(given) = self
             .signature
             .has(name)
@@ -65,7 +65,7 @@ impl RawParameters {
         self.taken.push((name, is_read.clone()));
         Ok(TrackedParameter {
             name,
-            value: value.map_err(|_| ApiCallError::WrongType(name))?,
+            value: value.map_err(|_| ApiHandlerError::WrongType(name))?,
             is_read: Some(is_read),
         })
     }
@@ -130,8 +130,8 @@ impl<T> TrackedParameter<T> {
     }
 
     /// The parameter's value, or an error if it is missing.
-    pub fn required(&self) -> Result<&T, ApiCallError> {
-        self.get().ok_or(ApiCallError::Missing(self.name))
+    pub fn required(&self) -> Result<&T, ApiHandlerError> {
+        self.get().ok_or(ApiHandlerError::Missing(self.name))
     }
 
     /// The request parameter's name and value, for building a JSON [`object`].
@@ -143,21 +143,21 @@ impl<T> TrackedParameter<T> {
     }
 
     /// Parses the parameter into a more specific type. The error message may quote the value.
-    pub fn parse<U: DeserializeOwned>(&self) -> Result<Option<U>, ApiCallError>
+    pub fn parse<U: DeserializeOwned>(&self) -> Result<Option<U>, ApiHandlerError>
     where
         T: Serialize,
     {
         serde_json::from_value(json!(self.get())).map_err(|error| {
-            ApiCallError::Invalid(format!("{} cannot be read: {error}.", self.name))
+            ApiHandlerError::Invalid(format!("{} cannot be read: {error}.", self.name))
         })
     }
 
     /// As [`TrackedParameter::parse`], for one that must be there.
-    pub fn parse_required<U: DeserializeOwned>(&self) -> Result<U, ApiCallError>
+    pub fn parse_required<U: DeserializeOwned>(&self) -> Result<U, ApiHandlerError>
     where
         T: Serialize,
     {
-        self.parse()?.ok_or(ApiCallError::Missing(self.name))
+        self.parse()?.ok_or(ApiHandlerError::Missing(self.name))
     }
 }
 
@@ -173,8 +173,8 @@ impl TrackedParameter<String> {
     }
 
     /// The parameter's text, or an error if it is missing or empty.
-    pub fn required_text(&self) -> Result<&str, ApiCallError> {
-        self.non_empty().ok_or(ApiCallError::Missing(self.name))
+    pub fn required_text(&self) -> Result<&str, ApiHandlerError> {
+        self.non_empty().ok_or(ApiHandlerError::Missing(self.name))
     }
 
     /// Whether this filter parameter matches `value`. An absent or empty filter matches everything.
@@ -183,10 +183,10 @@ impl TrackedParameter<String> {
     }
 
     /// Rejects the request if this parameter has any value other than `offered`.
-    pub fn only(&self, offered: &str) -> Result<(), ApiCallError> {
+    pub fn only(&self, offered: &str) -> Result<(), ApiHandlerError> {
         let other = self.non_empty().filter(|requested| *requested != offered);
         other.map_or(Ok(()), |requested| {
-            Err(ApiCallError::NotOffered(format!(
+            Err(ApiHandlerError::NotOffered(format!(
                 "{} {requested:?}",
                 self.name
             )))
@@ -203,9 +203,9 @@ impl TrackedParameter<bool> {
 
 impl TrackedParameter<i64> {
     /// The parameter's number, or an error if it is outside `range`.
-    pub fn within(&self, range: RangeInclusive<u64>) -> Result<Option<u64>, ApiCallError> {
+    pub fn within(&self, range: RangeInclusive<u64>) -> Result<Option<u64>, ApiHandlerError> {
         let outside = || {
-            ApiCallError::Invalid(format!(
+            ApiHandlerError::Invalid(format!(
                 "{} must be from {} to {}.",
                 self.name,
                 range.start(),

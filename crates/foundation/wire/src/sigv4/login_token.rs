@@ -17,7 +17,7 @@ const ACTION: &str = "connect";
 
 /// A service that accepts IAM login tokens.
 #[derive(Debug, Clone, Copy)]
-pub struct LoginTokenAudience {
+pub struct LoginTokenService {
     /// The service's name in a SigV4 credential scope.
     pub service: &'static str,
     /// The parameter that names the user.
@@ -25,12 +25,12 @@ pub struct LoginTokenAudience {
 }
 
 /// IAM login tokens for RDS instances and Aurora clusters. A token's URL authority is an endpoint's host and port.
-pub const RDS: LoginTokenAudience = LoginTokenAudience {
+pub const RDS: LoginTokenService = LoginTokenService {
     service: "rds-db",
     user_parameter: "DBUser",
 };
 /// IAM login tokens for ElastiCache. A token's URL authority is the replication group's identifier.
-pub const ELASTICACHE: LoginTokenAudience = LoginTokenAudience {
+pub const ELASTICACHE: LoginTokenService = LoginTokenService {
     service: "elasticache",
     user_parameter: "User",
 };
@@ -38,7 +38,7 @@ pub const ELASTICACHE: LoginTokenAudience = LoginTokenAudience {
 /// The service, user and resource that a login token must match.
 pub struct ExpectedLogin<'a> {
     /// The AWS service for which the login token must be issued.
-    pub audience: LoginTokenAudience,
+    pub audience: LoginTokenService,
     /// The database user that logs in.
     pub user: &'a str,
     /// The resource's region.
@@ -71,11 +71,13 @@ pub enum LoginTokenError {
 }
 
 /// The permissions that a login needs, given the account of the token's key.
-pub type LoginPermissionsFn<'a> = &'a dyn Fn(&str) -> Vec<RequiredPermission>;
+pub type RequiredLoginPermissionsFn<'a> = &'a dyn Fn(&str) -> Vec<RequiredPermission>;
 
 /// Checks a token and the permissions of its key. The error is a sentence for the log.
 pub type LoginTokenChecker = std::sync::Arc<
-    dyn Fn(&str, &ExpectedLogin<'_>, LoginPermissionsFn<'_>) -> Result<(), String> + Send + Sync,
+    dyn Fn(&str, &ExpectedLogin<'_>, RequiredLoginPermissionsFn<'_>) -> Result<(), String>
+        + Send
+        + Sync,
 >;
 
 /// Checks a token. `secret_of` gives the secret of an access key id, none when there is no such key.

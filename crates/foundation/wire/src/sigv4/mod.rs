@@ -17,7 +17,7 @@ mod canonical;
 mod claimed_signature;
 mod errors;
 pub mod login_token;
-mod payload;
+mod s3_body_verification;
 mod signing_key;
 mod verify;
 
@@ -26,6 +26,6 @@ mod tests;
 
 pub use claimed_signature::{ClaimedSignature, CredentialScope, session_token};
 pub use errors::SignatureTimestamp;
-pub use payload::{CONTENT_SHA256, PayloadVerifier, UNSIGNED_PAYLOAD};
+pub use s3_body_verification::{CONTENT_SHA256, PayloadVerifier, UNSIGNED_PAYLOAD};
 pub use signing_key::SecretAccessKey;
 pub use verify::{SignatureVerifier, SignedRequest, VerifiedSignature, sign};

@@ -10,7 +10,9 @@ use crate::error::ApiRequestRejection;
 use crate::sigv4::canonical::{canonical_path, canonical_request, decode_query, split_target};
 use crate::sigv4::claimed_signature::{ALGORITHM, ClaimedSignature, CredentialScope};
 use crate::sigv4::errors::{self, SKEW_SECONDS_MAX, SignatureTimestamp};
-use crate::sigv4::payload::{CONTENT_SHA256, ChunkSignatures, PayloadVerifier, UNSIGNED_PAYLOAD};
+use crate::sigv4::s3_body_verification::{
+    CONTENT_SHA256, ChunkSignatures, PayloadVerifier, UNSIGNED_PAYLOAD,
+};
 use crate::sigv4::signing_key::{SecretAccessKey, SigningKeyCache, hmac};
 
 /// A request as it came over the wire.

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::dynamodb::DynamoDbDrillConfig;
-use crate::dynamodb::table::{CallOutcome, DrillTable, ReadConsistency};
+use crate::dynamodb::table_access_trait::{CallOutcome, DrillTable, ReadConsistency};
 
 /// The number of keys that all clients share. It is small, to provoke contention.
 const KEYS: u64 = 4;

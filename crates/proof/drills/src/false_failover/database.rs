@@ -7,20 +7,20 @@ use tokio::sync::Mutex;
 use tokio_postgres::Client;
 
 use crate::database_target::DatabaseTarget;
-use crate::false_failover::DrillRequestTarget;
+use crate::false_failover::DrillWorkloadResource;
 use crate::region::BoxedFuture;
 
 /// Longest wait for an answer: above any failover.
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 
 /// A one-row SQL table that the drill updates over a persistent connection.
-pub struct PolledSqlTable {
+pub struct DrillHeartbeatTable {
     name: &'static str,
     target: DatabaseTarget,
     kept: Mutex<Option<Client>>,
 }
 
-impl PolledSqlTable {
+impl DrillHeartbeatTable {
     /// Creates the one-row SQL table that the drill's client updates.
     ///
     /// # Errors
@@ -28,7 +28,7 @@ impl PolledSqlTable {
     pub async fn prepare(
         name: &'static str,
         target: DatabaseTarget,
-    ) -> anyhow::Result<PolledSqlTable> {
+    ) -> anyhow::Result<DrillHeartbeatTable> {
         let client = target.connect().await?;
         client
             .batch_execute(
@@ -36,7 +36,7 @@ impl PolledSqlTable {
             )
             .await?;
         let kept = Mutex::new(Some(client));
-        Ok(PolledSqlTable { name, target, kept })
+        Ok(DrillHeartbeatTable { name, target, kept })
     }
 
     async fn change(&self) -> anyhow::Result<()> {
@@ -53,7 +53,7 @@ impl PolledSqlTable {
     }
 }
 
-impl DrillRequestTarget for PolledSqlTable {
+impl DrillWorkloadResource for DrillHeartbeatTable {
     fn name(&self) -> &str {
         self.name
     }

@@ -52,11 +52,11 @@ impl DrillFaultInjector for MockRegion {
     }
 }
 
-struct MockPolledResource {
+struct MockFalseFailoverResource {
     refuses: bool,
 }
 
-impl DrillRequestTarget for MockPolledResource {
+impl DrillWorkloadResource for MockFalseFailoverResource {
     fn name(&self) -> &str {
         "instance"
     }
@@ -72,7 +72,7 @@ impl DrillRequestTarget for MockPolledResource {
 }
 
 async fn run(region: MockRegion, refuses: bool) -> FalseFailoverVerdict {
-    let resource: Arc<dyn DrillRequestTarget> = Arc::new(MockPolledResource { refuses });
+    let resource: Arc<dyn DrillWorkloadResource> = Arc::new(MockFalseFailoverResource { refuses });
     let lasts = Duration::from_secs(5);
     let verdict = run_calm(&region, vec![resource], &region, lasts, &|_, _| ()).await;
     assert!(!region.paused.load(Ordering::Relaxed), "it is let go on");

@@ -50,7 +50,7 @@ impl WriteSession for MockFailoverSession {
     }
 }
 
-impl WriteLedger for MockRegionHandle {
+impl TestWriteStore for MockRegionHandle {
     fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
         let session = MockFailoverSession(self.0.clone());
         Box::pin(async move {

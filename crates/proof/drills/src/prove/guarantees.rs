@@ -13,7 +13,7 @@ pub enum AllowedDataLoss {
 
 /// Write availability while the fault lasts. Writes always resume when it ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum WriteAvailabilityGuarantee {
+pub enum WriteAvailabilityDuringFault {
     /// Writes are acknowledged again while the fault still lasts.
     GoOn,
     /// Writes block during the fault, because too few copies are left. Reads still succeed.
@@ -30,7 +30,7 @@ pub struct ServiceGuarantees {
     /// Whether a read finds each write that was acknowledged before it began.
     pub fresh_reads: bool,
     /// Write availability during the fault.
-    pub writes: WriteAvailabilityGuarantee,
+    pub writes: WriteAvailabilityDuringFault,
     /// Whether the service's guarantees allow a client to get an error during the fault.
     pub may_fail: bool,
 }
@@ -40,7 +40,7 @@ impl ServiceGuarantees {
     pub const STRONG: ServiceGuarantees = ServiceGuarantees {
         loses: AllowedDataLoss::Nothing,
         fresh_reads: true,
-        writes: WriteAvailabilityGuarantee::GoOn,
+        writes: WriteAvailabilityDuringFault::GoOn,
         may_fail: true,
     };
     /// Nothing is lost, no read is stale, writes go on, and no statement fails.
@@ -57,7 +57,7 @@ impl ServiceGuarantees {
     pub const EMPTIED: ServiceGuarantees = ServiceGuarantees {
         loses: AllowedDataLoss::WhatItHeld,
         fresh_reads: true,
-        writes: WriteAvailabilityGuarantee::Stop,
+        writes: WriteAvailabilityDuringFault::Stop,
         may_fail: true,
     };
 }

@@ -11,8 +11,8 @@ mod scenario;
 mod scenario_checker;
 mod trial;
 
-pub use guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailabilityGuarantee};
-pub use probe::ProbedWriteTarget;
+pub use guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailabilityDuringFault};
+pub use probe::IndependentWriteUnit;
 pub use report::{COLUMNS, ProveResults, ScenarioMeasurements, ScenarioReport, ScenarioVerdict};
 pub use scenario::ProveScenario;
 pub use trial::RunningFaultTrial;

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::guarantees::{AllowedDataLoss, ServiceGuarantees};
 use super::scenario_checker::{FaultPhaseTimes, ProbeObservations};
 use crate::workload::{
-    ReadSession, ReadableLedger, RunningWorkload, WorkloadConfig, WriteLedger, WriteRecorder,
+    ReadSession, ReadableLedger, RunningWorkload, TestWriteStore, WorkloadConfig, WriteRecorder,
 };
 
 /// Writers for each probed database, shard or node. The load is light, because all services share one machine with their clients.
@@ -33,23 +33,23 @@ const READ_BACK_WITHIN: Duration = Duration::from_secs(60);
 const READ_BACK_EVERY: Duration = Duration::from_millis(200);
 
 /// A unit that accepts writes independently: a database, a shard, a node of a cache, or one region of a global table.
-pub struct ProbedWriteTarget {
+pub struct IndependentWriteUnit {
     name: String,
-    ledger: Arc<dyn WriteLedger>,
+    ledger: Arc<dyn TestWriteStore>,
     reads: Arc<dyn ReadableLedger>,
     promise: ServiceGuarantees,
 }
 
-impl ProbedWriteTarget {
+impl IndependentWriteUnit {
     /// Describes a database, shard or node to probe. `name` appears in messages, as in "shard 2". `ledger`, which takes the test
     /// writes, must be empty.
     pub fn new(
         name: &str,
-        ledger: impl WriteLedger + ReadableLedger + 'static,
+        ledger: impl TestWriteStore + ReadableLedger + 'static,
         promise: ServiceGuarantees,
-    ) -> ProbedWriteTarget {
+    ) -> IndependentWriteUnit {
         let ledger = Arc::new(ledger);
-        ProbedWriteTarget {
+        IndependentWriteUnit {
             name: name.to_owned(),
             reads: ledger.clone(),
             ledger,
@@ -75,7 +75,7 @@ impl ProbedWriteTarget {
 
 /// The writers and readers that run against one database, shard or node. Dropping it stops them.
 pub(super) struct ProbeClients {
-    part: ProbedWriteTarget,
+    part: IndependentWriteUnit,
     pub(super) workload: RunningWorkload,
     pub(super) fault_times: FaultPhaseTimes,
     readings: Arc<Mutex<ReadSamples>>,
@@ -83,7 +83,7 @@ pub(super) struct ProbeClients {
 }
 
 impl ProbeClients {
-    pub(super) fn start(part: ProbedWriteTarget) -> ProbeClients {
+    pub(super) fn start(part: IndependentWriteUnit) -> ProbeClients {
         let config = WorkloadConfig {
             clients: WRITERS,
             pause: WRITE_EVERY,

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailabilityGuarantee};
+use super::guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailabilityDuringFault};
 
 /// A scenario of `quorate prove`, in the order of its table's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -129,7 +129,7 @@ impl ProveScenario {
             | ProveScenario::GlobalTable => ServiceGuarantees::EVENTUAL,
             ProveScenario::Proxy | ProveScenario::BlueGreen => ServiceGuarantees::UNNOTICED,
             ProveScenario::AuroraThreeCopies => ServiceGuarantees {
-                writes: WriteAvailabilityGuarantee::Wait,
+                writes: WriteAvailabilityDuringFault::Wait,
                 ..ServiceGuarantees::EVENTUAL
             },
             ProveScenario::RedisNoWait => ServiceGuarantees {

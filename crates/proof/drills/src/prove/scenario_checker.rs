@@ -7,7 +7,7 @@ use quorate_oracle::durability::{WriteHistory, WriteOutcome, check_ledger};
 use quorate_oracle::read_freshness::{ReadAfterWriteSample, check_freshness};
 use quorate_oracle::write_outages::{first_acknowledged_after, longest_gap};
 
-use super::guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailabilityGuarantee};
+use super::guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailabilityDuringFault};
 use super::report::{ScenarioMeasurements, ScenarioReport, span};
 use super::scenario::ProveScenario;
 
@@ -155,7 +155,7 @@ impl ProbeObservations {
             Some(format!("{stale} reads missed an acknowledged write"))
         } else if self.reads_within(fault_times.down_us, u64::MAX) == 0 {
             Some(String::from("no read was answered after the fault"))
-        } else if self.promise.writes == WriteAvailabilityGuarantee::Wait
+        } else if self.promise.writes == WriteAvailabilityDuringFault::Wait
             && self.reads_within(halfway_us, fault_times.heal_us) == 0
         {
             Some(String::from("reads stopped while writes waited"))
@@ -173,10 +173,10 @@ impl ProbeObservations {
             self.promise.writes,
             writes_within(fault_times.down_us, fault_times.heal_us),
         ) {
-            (WriteAvailabilityGuarantee::GoOn, false) => {
+            (WriteAvailabilityDuringFault::GoOn, false) => {
                 "no write was acknowledged while the fault lasted"
             }
-            (WriteAvailabilityGuarantee::Wait, true) => {
+            (WriteAvailabilityDuringFault::Wait, true) => {
                 "a write was acknowledged with too few copies"
             }
             _ if !writes_within(fault_times.heal_us, fault_times.healed_us) => {
@@ -202,17 +202,17 @@ impl ProbeObservations {
         } = self.fault_times;
         let away = span(heal_us - down_us);
         match self.promise.writes {
-            WriteAvailabilityGuarantee::GoOn
+            WriteAvailabilityDuringFault::GoOn
                 if !self.promise.may_fail && self.of_errors().is_none() =>
             {
                 Some(String::from("No statement failed."))
             }
-            WriteAvailabilityGuarantee::GoOn => None,
-            WriteAvailabilityGuarantee::Wait => Some(format!(
+            WriteAvailabilityDuringFault::GoOn => None,
+            WriteAvailabilityDuringFault::Wait => Some(format!(
                 "The fourth copy was away for {away}. Readers answered {} reads in that time.",
                 self.reads_within(down_us, heal_us)
             )),
-            WriteAvailabilityGuarantee::Stop => {
+            WriteAvailabilityDuringFault::Stop => {
                 let others = || parts.iter().filter(|part| part.name != self.name);
                 Some(format!(
                     "The fault stopped {} for {away}, and it lost {} keys. The other nodes lost {}, and went {} without writes at most.",

@@ -10,8 +10,8 @@ use anyhow::ensure;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::guarantees::WriteAvailabilityGuarantee;
-use super::probe::{ProbeClients, ProbedWriteTarget};
+use super::guarantees::WriteAvailabilityDuringFault;
+use super::probe::{IndependentWriteUnit, ProbeClients};
 use super::report::ScenarioReport;
 use super::scenario::ProveScenario;
 use super::scenario_checker::{FaultPhaseTimes, verify};
@@ -33,10 +33,10 @@ impl RunningFaultTrial {
     /// # Errors
     /// When a probed database, shard or node takes no writes even without a fault.
     pub async fn begin(
-        rows: Vec<(ProveScenario, Vec<ProbedWriteTarget>)>,
+        rows: Vec<(ProveScenario, Vec<IndependentWriteUnit>)>,
         phase: Duration,
     ) -> anyhow::Result<RunningFaultTrial> {
-        let start = |(row, parts): (ProveScenario, Vec<ProbedWriteTarget>)| {
+        let start = |(row, parts): (ProveScenario, Vec<IndependentWriteUnit>)| {
             (
                 row,
                 parts
@@ -75,11 +75,11 @@ impl RunningFaultTrial {
         self.mark(|fault_times| &mut fault_times.strike_us);
         strike.await?;
         self.mark(|fault_times| &mut fault_times.down_us);
-        self.await_writes(|writes| writes == WriteAvailabilityGuarantee::GoOn)
+        self.await_writes(|writes| writes == WriteAvailabilityDuringFault::GoOn)
             .await;
         let waits = self
             .probes()
-            .any(|p| p.promise().writes == WriteAvailabilityGuarantee::Wait);
+            .any(|p| p.promise().writes == WriteAvailabilityDuringFault::Wait);
         let at_least = if waits { WAIT_FOR_MIN } else { Duration::ZERO };
         sleep(self.phase.max(at_least)).await;
         self.mark(|fault_times| &mut fault_times.heal_us);
@@ -114,7 +114,7 @@ impl RunningFaultTrial {
 
     /// Waits, up to a timeout, for an acknowledged write on each tested database whose write guarantee matches `is_due`. Missing
     /// ones are detected later, from the recorded operations.
-    async fn await_writes(&self, is_due: fn(WriteAvailabilityGuarantee) -> bool) {
+    async fn await_writes(&self, is_due: fn(WriteAvailabilityDuringFault) -> bool) {
         let due = self.probes().filter(|p| is_due(p.promise().writes));
         let workloads = due.map(|probe| &probe.workload);
         join_all(workloads.map(|w| w.acknowledged_since(w.now_us(), WRITES_WITHIN))).await;
@@ -130,7 +130,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        BoxedFuture, ReadSession, ReadableLedger, ScenarioVerdict, WriteLedger, WriteResult,
+        BoxedFuture, ReadSession, ReadableLedger, ScenarioVerdict, TestWriteStore, WriteResult,
         WriteSession,
     };
 
@@ -162,7 +162,7 @@ mod tests {
         }
     }
 
-    impl WriteLedger for DelayedMockStore {
+    impl TestWriteStore for DelayedMockStore {
         fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
             Box::pin(async { Ok(Box::new(self.clone()) as Box<dyn WriteSession>) })
         }
@@ -186,7 +186,11 @@ mod tests {
         };
         let rows = vec![(
             row,
-            vec![ProbedWriteTarget::new("it", store.clone(), row.promise())],
+            vec![IndependentWriteUnit::new(
+                "it",
+                store.clone(),
+                row.promise(),
+            )],
         )];
         let trial = RunningFaultTrial::begin(rows, Duration::from_secs(1))
             .await

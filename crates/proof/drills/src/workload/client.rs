@@ -91,7 +91,7 @@ pub trait ReadableLedger: Send + Sync {
 }
 
 /// An append-only store of uniquely identified test writes, used to detect lost or duplicated writes.
-pub trait WriteLedger: Send + Sync {
+pub trait TestWriteStore: Send + Sync {
     /// Opens a session. Bounded in time by the implementation.
     fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>>;
 

@@ -4,6 +4,6 @@ mod client;
 mod recorder;
 mod run;
 
-pub use client::{ReadSession, ReadableLedger, WriteLedger, WriteResult, WriteSession};
+pub use client::{ReadSession, ReadableLedger, TestWriteStore, WriteResult, WriteSession};
 pub(crate) use recorder::WriteRecorder;
 pub use run::{RunningWorkload, WorkloadConfig};

@@ -9,7 +9,7 @@ use quorate_oracle::durability::WriteHistory;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::workload::client::{WriteLedger, WriteSession};
+use crate::workload::client::{TestWriteStore, WriteSession};
 use crate::workload::recorder::WriteRecorder;
 
 /// The number and pacing of a drill's writing clients.
@@ -46,7 +46,7 @@ pub struct RunningWorkload {
 impl RunningWorkload {
     /// Starts the clients.
     #[must_use]
-    pub fn start(ledger: &Arc<dyn WriteLedger>, config: WorkloadConfig) -> RunningWorkload {
+    pub fn start(ledger: &Arc<dyn TestWriteStore>, config: WorkloadConfig) -> RunningWorkload {
         let recorder = Arc::new(WriteRecorder::new());
         let stop = watch::Sender::new(false);
         let mut clients = JoinSet::new();
@@ -104,7 +104,7 @@ impl RunningWorkload {
 struct WorkloadWriter {
     client: u32,
     number: u64,
-    ledger: Arc<dyn WriteLedger>,
+    ledger: Arc<dyn TestWriteStore>,
     recorder: Arc<WriteRecorder>,
     config: WorkloadConfig,
     stop: watch::Receiver<bool>,
@@ -195,7 +195,7 @@ mod tests {
         }
     }
 
-    impl WriteLedger for ScriptedLedger {
+    impl TestWriteStore for ScriptedLedger {
         fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
             let mut refusals = self.refusals.lock().unwrap();
             let answer: anyhow::Result<Box<dyn WriteSession>> = if *refusals > 0 {
@@ -226,7 +226,7 @@ mod tests {
         ];
         scripted.script.lock().unwrap().extend(script);
         *scripted.refusals.lock().unwrap() = 5;
-        let ledger: Arc<dyn WriteLedger> = Arc::new(scripted);
+        let ledger: Arc<dyn TestWriteStore> = Arc::new(scripted);
         let config = WorkloadConfig {
             clients: 3,
             ..WorkloadConfig::default()
@@ -249,7 +249,7 @@ mod tests {
     async fn waiting_for_an_acknowledgement_is_bounded() {
         let scripted = ScriptedLedger::default();
         *scripted.refusals.lock().unwrap() = u32::MAX;
-        let ledger: Arc<dyn WriteLedger> = Arc::new(scripted);
+        let ledger: Arc<dyn TestWriteStore> = Arc::new(scripted);
         let workload = RunningWorkload::start(&ledger, WorkloadConfig::default());
         assert!(!workload.acknowledged_since(0, Duration::from_secs(2)).await);
         assert_eq!(workload.stop().await, WriteHistory::default());

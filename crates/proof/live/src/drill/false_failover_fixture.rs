@@ -12,8 +12,8 @@ use tokio::sync::Mutex;
 
 use quorate_base::ZoneName;
 use quorate_drills::{
-    BoxedFuture, CallOutcome, DrillEngine, DrillInstance, DrillRegion, DrillRequestTarget,
-    DrillTable, FalseFailoverRegion, PolledSqlTable,
+    BoxedFuture, CallOutcome, DrillEngine, DrillHeartbeatTable, DrillInstance, DrillRegion,
+    DrillTable, DrillWorkloadResource, FalseFailoverRegion,
 };
 use quorate_elasticache::model::Cache;
 use quorate_installation::config::InstallationConfig;
@@ -56,14 +56,14 @@ impl FalseFailoverDrillSetup {
     }
 
     /// Adds a cache, and a two-member Aurora cluster if the host supports it. Waits until all resources are available.
-    pub async fn make(&self) -> anyhow::Result<Vec<Arc<dyn DrillRequestTarget>>> {
+    pub async fn make(&self) -> anyhow::Result<Vec<Arc<dyn DrillWorkloadResource>>> {
         let cluster = self.region.create_cluster(&self.cluster(), 2).await;
         let cache = self.make_cache().await?;
         let is_ready = |i: &Instance| i.status == InstanceStatus::Available && i.topology.in_sync;
         self.region.ready(&self.instance.id, is_ready).await?;
         let target = &self.instance.target;
-        let mut resources: Vec<Arc<dyn DrillRequestTarget>> = vec![
-            Arc::new(PolledSqlTable::prepare("instance", target.clone()).await?),
+        let mut resources: Vec<Arc<dyn DrillWorkloadResource>> = vec![
+            Arc::new(DrillHeartbeatTable::prepare("instance", target.clone()).await?),
             Arc::new(PolledDynamoDbTable(self.table.clone())),
             Arc::new(PolledRedis {
                 at: cache,
@@ -74,7 +74,9 @@ impl FalseFailoverDrillSetup {
             Ok(()) => {
                 let cluster = self.region.ready_cluster(&self.cluster()).await?;
                 let target = self.region.target(cluster.endpoints.writer);
-                resources.push(Arc::new(PolledSqlTable::prepare("cluster", target).await?));
+                resources.push(Arc::new(
+                    DrillHeartbeatTable::prepare("cluster", target).await?,
+                ));
             }
             Err(why) => tracing::warn!("the drill goes without a cluster: {why:#}"),
         }
@@ -186,7 +188,7 @@ impl FalseFailoverRegion for FalseFailoverDrillSetup {
 
 struct PolledDynamoDbTable(Arc<LiveTable>);
 
-impl DrillRequestTarget for PolledDynamoDbTable {
+impl DrillWorkloadResource for PolledDynamoDbTable {
     fn name(&self) -> &str {
         "table"
     }
@@ -226,7 +228,7 @@ impl PolledRedis {
     }
 }
 
-impl DrillRequestTarget for PolledRedis {
+impl DrillWorkloadResource for PolledRedis {
     fn name(&self) -> &str {
         "cache"
     }

@@ -6,15 +6,15 @@ use anyhow::{Context, ensure};
 
 use quorate_drills::{CallOutcome, DrillGlobalTable, DrillTable};
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
-use quorate_installation::region_links;
+use quorate_installation::region_link_setup;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_oracle::convergence::RegionItems;
 
 use crate::drill::LiveTable;
 
 /// A table with a replica in each region.
 pub struct LiveGlobalTable {
-    regions: Vec<GatewayRegionClients>,
+    regions: Vec<GatewayInternalRpcClients>,
     replicas: Vec<Arc<LiveTable>>,
 }
 
@@ -33,7 +33,7 @@ impl LiveGlobalTable {
         let mut regions = Vec::new();
         let mut replicas = Vec::new();
         for region in &names {
-            regions.push(GatewayRegionClients::follow(layout, region)?);
+            regions.push(GatewayInternalRpcClients::follow(layout, region)?);
             replicas.push(LiveTable::named(layout, region.clone(), name.clone())?.into());
         }
         let table = LiveGlobalTable { regions, replicas };
@@ -71,8 +71,8 @@ impl DrillGlobalTable for LiveGlobalTable {
     }
 
     async fn set_cut(&self, is_cut: bool) -> anyhow::Result<()> {
-        for (from, to) in region_links::pairs(&self.regions) {
-            region_links::change(from, to.name(), |link| link.is_cut = is_cut).await?;
+        for (from, to) in region_link_setup::pairs(&self.regions) {
+            region_link_setup::change(from, to.name(), |link| link.is_cut = is_cut).await?;
         }
         Ok(())
     }

@@ -2,23 +2,23 @@
 //! socket.
 
 mod aurora_adapter;
+mod background_machine_load;
 mod false_failover_fixture;
 mod faults;
 mod global_table;
-mod machine_stress;
-mod region_pair;
+mod live_table_client;
+mod region_loss_setup;
 mod running_region;
-mod table;
 mod table_ledger;
 mod temporary_region;
 
 pub use aurora_adapter::AuroraDrillRegion;
+pub use background_machine_load::BackgroundMachineLoad;
 pub use false_failover_fixture::FalseFailoverDrillSetup;
 pub use faults::ZoneFaultInjector;
 pub use global_table::LiveGlobalTable;
-pub use machine_stress::BackgroundMachineLoad;
-pub use region_pair::LiveRegionPair;
+pub use live_table_client::LiveTable;
+pub use region_loss_setup::RegionLossDrillPair;
 pub use running_region::InstanceDrillRegion;
-pub use table::LiveTable;
 pub use table_ledger::TableLedger;
 pub use temporary_region::TemporaryRegion;

@@ -16,7 +16,7 @@ use quorate_drills::{
 use quorate_installation::aws_api_client::ApiClient;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_rds::clusters::model::{Cluster, ClusterStatus};
 use quorate_rds::model::{Event, Instance, InstanceStatus};
 use quorate_views::status::{RegionStatus, region_status};
@@ -29,7 +29,7 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// A running region, and the DB instance that a drill creates in it.
 pub struct InstanceDrillRegion {
-    region: GatewayRegionClients,
+    region: GatewayInternalRpcClients,
     api: ApiClient,
     account: AccountId,
     id: String,
@@ -55,7 +55,7 @@ impl InstanceDrillRegion {
         name: RegionName,
     ) -> anyhow::Result<InstanceDrillRegion> {
         let api = ApiClient::of(layout, name)?;
-        let region = GatewayRegionClients::follow(layout, &api.region)?;
+        let region = GatewayInternalRpcClients::follow(layout, &api.region)?;
         let suffix: u32 = rand::rng().random();
         Ok(InstanceDrillRegion {
             region,

@@ -7,7 +7,7 @@ use anyhow::bail;
 
 use quorate_drills::{
     BoxedFuture, CallOutcome, DrillTable, ReadConsistency, ReadSession, ReadableLedger,
-    WriteLedger, WriteResult, WriteSession,
+    TestWriteStore, WriteResult, WriteSession,
 };
 use quorate_oracle::WriteId;
 
@@ -55,7 +55,7 @@ impl TableLedger {
     }
 }
 
-impl WriteLedger for TableLedger {
+impl TestWriteStore for TableLedger {
     fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
         Box::pin(async move { Ok(self.with_own_connection() as Box<dyn WriteSession>) })
     }

@@ -4,8 +4,8 @@
 use anyhow::Context;
 
 use quorate_drills::{
-    DrillGlobalTable, GlobalTableDrillConfig, GlobalTableVerdict, ProbedWriteTarget, ProveScenario,
-    ReadConsistency, RunningFaultTrial, ScenarioReport, run_global,
+    DrillGlobalTable, GlobalTableDrillConfig, GlobalTableVerdict, IndependentWriteUnit,
+    ProveScenario, ReadConsistency, RunningFaultTrial, ScenarioReport, run_global,
 };
 
 use super::ScenarioRunner;
@@ -28,7 +28,7 @@ pub(super) async fn run(prover: &ScenarioRunner, stage: &ScenarioRegion) -> anyh
     let pairs = replicas.iter().zip(replicas.iter().rev());
     let parts = pairs.zip(table.regions()).map(|((writes, reads), name)| {
         let ledger = TableLedger::new(writes, reads, ReadConsistency::Eventual);
-        ProbedWriteTarget::new(&name, ledger, row.promise())
+        IndependentWriteUnit::new(&name, ledger, row.promise())
     });
     let trial = RunningFaultTrial::begin(vec![(row, parts.collect())], prover.phase).await?;
     let set_cut = async |is_cut, line| {

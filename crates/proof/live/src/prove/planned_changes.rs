@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use quorate_drills::{
-    DatabaseTarget, PostgresLedger, ProbedWriteTarget, ProveScenario, RunningFaultTrial,
+    DatabaseTarget, IndependentWriteUnit, PostgresLedger, ProveScenario, RunningFaultTrial,
 };
-use quorate_installation::aws_api_client::OutgoingApiCall;
+use quorate_installation::aws_api_client::UnsignedRegionApiCall;
 use quorate_rds::model::Instance;
 use quorate_rds::proxies::Proxy;
 
@@ -51,7 +51,7 @@ pub(super) async fn trial(
     change: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<()> {
     prover.print_progress(&format!("clients write: {row}"));
-    let parts = vec![ProbedWriteTarget::new(
+    let parts = vec![IndependentWriteUnit::new(
         "the endpoint",
         ledger,
         row.promise(),
@@ -98,7 +98,7 @@ pub(super) async fn add_proxy(stage: &ScenarioRegion, id: &str) -> anyhow::Resul
     let login = json!({ "username": direct.user, "password": direct.password });
     let secret = json!({ "Name": id, "SecretString": login.to_string() });
     let secret: Value = serde_json::from_slice(
-        &api.call(OutgoingApiCall::secrets("CreateSecret", &secret))
+        &api.call(UnsignedRegionApiCall::secrets("CreateSecret", &secret))
             .await?,
     )?;
     let proxy = [

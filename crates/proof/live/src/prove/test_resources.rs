@@ -5,7 +5,7 @@ use anyhow::Context;
 use quorate_base::ZoneName;
 use quorate_control::EndpointAddress;
 use quorate_drills::{
-    DrillRegion, DrillTable, MemcachedLedger, PostgresLedger, ProbedWriteTarget, ProveScenario,
+    DrillRegion, DrillTable, IndependentWriteUnit, MemcachedLedger, PostgresLedger, ProveScenario,
     ReadConsistency, RedisLedger, ServiceGuarantees,
 };
 use quorate_elasticache::model::{Cache, CacheStatus};
@@ -184,7 +184,7 @@ pub(super) async fn parts(
     stage: &ScenarioRegion,
     row: ProveScenario,
     zone: &ZoneName,
-) -> anyhow::Result<Vec<ProbedWriteTarget>> {
+) -> anyhow::Result<Vec<IndependentWriteUnit>> {
     let service = ScenarioResourceKind::of(row).context("the row needs several regions")?;
     let run = rand::random::<u32>();
     let promise = row.promise();
@@ -192,7 +192,11 @@ pub(super) async fn parts(
     let id = service.id(stage);
     let database = async |name, writes, reads| {
         let ledger = PostgresLedger::prepare_read(region.target(writes), region.target(reads), run);
-        anyhow::Ok(vec![ProbedWriteTarget::new(name, ledger.await?, promise)])
+        anyhow::Ok(vec![IndependentWriteUnit::new(
+            name,
+            ledger.await?,
+            promise,
+        )])
     };
     // A scenario that allows stale reads uses a replica or the reader endpoint, as users would.
     let is_fresh = promise.fresh_reads;
@@ -213,7 +217,11 @@ pub(super) async fn parts(
                 false => ReadConsistency::Eventual,
             };
             let ledger = TableLedger::new(&stage.table, &stage.table, freshness);
-            Ok(vec![ProbedWriteTarget::new("the table", ledger, promise)])
+            Ok(vec![IndependentWriteUnit::new(
+                "the table",
+                ledger,
+                promise,
+            )])
         }
         ScenarioResourceKind::RedisGroup
         | ScenarioResourceKind::RedisCluster
@@ -230,7 +238,7 @@ pub(super) async fn parts(
                 } else {
                     promise
                 };
-                ProbedWriteTarget::new(&node.id, MemcachedLedger::new(at, run), promise)
+                IndependentWriteUnit::new(&node.id, MemcachedLedger::new(at, run), promise)
             };
             Ok(service
                 .members(stage)
@@ -247,7 +255,7 @@ async fn redis_parts(
     service: ScenarioResourceKind,
     row: ProveScenario,
     run: u32,
-) -> anyhow::Result<Vec<ProbedWriteTarget>> {
+) -> anyhow::Result<Vec<IndependentWriteUnit>> {
     let cache = service.cache(stage).await?;
     let reads = match row.promise().fresh_reads {
         true => cache.endpoint,
@@ -260,7 +268,7 @@ async fn redis_parts(
         waits: matches!(row, ProveScenario::RedisGroup | ProveScenario::RedisCluster),
     };
     if service != ScenarioResourceKind::RedisCluster {
-        return Ok(vec![ProbedWriteTarget::new(
+        return Ok(vec![IndependentWriteUnit::new(
             "the group",
             ledger,
             row.promise(),
@@ -268,7 +276,7 @@ async fn redis_parts(
     }
     let shards = ledger.on_each_shard(SHARDS).await?.into_iter();
     let part = |(ledger, number)| {
-        ProbedWriteTarget::new(&format!("shard {number}"), ledger, row.promise())
+        IndependentWriteUnit::new(&format!("shard {number}"), ledger, row.promise())
     };
     Ok(shards.zip(1..).map(part).collect())
 }

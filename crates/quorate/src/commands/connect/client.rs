@@ -10,7 +10,7 @@ use std::process::Command;
 use anyhow::{Context, bail};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 
-use quorate_region::ProcessIdentity;
+use quorate_region::ProcessTlsIdentity;
 
 use super::target::ConnectTarget;
 use crate::cli::ConnectArgs;
@@ -28,7 +28,7 @@ pub(crate) async fn connect(args: ConnectArgs) -> anyhow::Result<()> {
     // Pass the CA certificate in a memory file, which the client inherits, so that nothing needs cleaning up.
     let mut authority = File::from(memfd_create("ca.pem", MFdFlags::empty())?);
     authority.write_all(
-        ProcessIdentity::load(&layout.own_identity(&api.region)?)?
+        ProcessTlsIdentity::load(&layout.own_identity(&api.region)?)?
             .root_pem()
             .as_bytes(),
     )?;

@@ -3,11 +3,11 @@
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use quorate_installation::aws_api_client::{ApiClient, ApiRefusal, OutgoingApiCall};
+use quorate_installation::aws_api_client::{ApiClient, ApiRefusal, UnsignedRegionApiCall};
 use quorate_wire::in_process_client::{at, from_xml, text};
 
 /// A kind of resource that `connect` supports, and where its Describe response has the endpoints.
-struct ResourceEndpointLookup {
+struct ConnectableResourceKind {
     prefix: &'static str,
     /// The resource's name in the API, such as `DBInstance`, whose action is `DescribeDBInstances`.
     noun: &'static str,
@@ -18,15 +18,15 @@ struct ResourceEndpointLookup {
 }
 
 #[rustfmt::skip]
-const KINDS: [ResourceEndpointLookup; 5] = [
-    ResourceEndpointLookup { prefix: "db", noun: "DBInstance", id: "DBInstanceIdentifier", writer: &["Endpoint"], reader: &[] },
-    ResourceEndpointLookup { prefix: "cluster", noun: "DBCluster", id: "DBClusterIdentifier", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
-    ResourceEndpointLookup {
+const KINDS: [ConnectableResourceKind; 5] = [
+    ConnectableResourceKind { prefix: "db", noun: "DBInstance", id: "DBInstanceIdentifier", writer: &["Endpoint"], reader: &[] },
+    ConnectableResourceKind { prefix: "cluster", noun: "DBCluster", id: "DBClusterIdentifier", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
+    ConnectableResourceKind {
         prefix: "cache", noun: "ReplicationGroup", id: "ReplicationGroupId",
         writer: &["ConfigurationEndpoint", "NodeGroups.PrimaryEndpoint"], reader: &["NodeGroups.ReaderEndpoint"],
     },
-    ResourceEndpointLookup { prefix: "cache", noun: "CacheCluster", id: "CacheClusterId", writer: &["ConfigurationEndpoint", "CacheNodes.Endpoint"], reader: &[] },
-    ResourceEndpointLookup { prefix: "cache", noun: "ServerlessCache", id: "ServerlessCacheName", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
+    ConnectableResourceKind { prefix: "cache", noun: "CacheCluster", id: "CacheClusterId", writer: &["ConfigurationEndpoint", "CacheNodes.Endpoint"], reader: &[] },
+    ConnectableResourceKind { prefix: "cache", noun: "ServerlessCache", id: "ServerlessCacheName", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
 ];
 
 /// The database or cache that `connect` opens: its Describe response, and the chosen endpoint.
@@ -36,15 +36,15 @@ pub(super) struct ConnectTarget {
     pub(super) port: String,
 }
 
-impl ResourceEndpointLookup {
+impl ConnectableResourceKind {
     async fn describe(&self, api: &ApiClient, id: &str) -> anyhow::Result<Option<Value>> {
         let action = format!("Describe{}s", self.noun);
         let mut parameters = vec![(self.id, id)];
         parameters.extend((self.noun == "CacheCluster").then_some(("ShowCacheNodeInfo", "true")));
         let call = if self.prefix == "cache" {
-            OutgoingApiCall::caches
+            UnsignedRegionApiCall::caches
         } else {
-            OutgoingApiCall::rds
+            UnsignedRegionApiCall::rds
         };
         // A name that is valid in one service may be invalid in another, so treat that error as not found.
         let is_absent =
@@ -127,8 +127,9 @@ impl ConnectTarget {
     /// source.
     pub(super) async fn password(&self, api: &ApiClient) -> anyhow::Result<Option<String>> {
         if let Some(arn) = self.member("MasterUserSecret.SecretArn") {
-            let answer: Value =
-                serde_json::from_slice(&api.call(OutgoingApiCall::secret_value(&arn)).await?)?;
+            let answer: Value = serde_json::from_slice(
+                &api.call(UnsignedRegionApiCall::secret_value(&arn)).await?,
+            )?;
             return Ok(Some(text(
                 &serde_json::from_str(&text(&answer, "SecretString"))?,
                 "password",

@@ -9,7 +9,7 @@ use quorate_elasticache::model::Cache;
 use quorate_engines::AddedEngineVersion;
 use quorate_installation::config::InstallationConfig;
 use quorate_installation::layout::DataFolder;
-use quorate_installation::region_clients::GatewayRegionClients;
+use quorate_installation::region_rpc_clients::GatewayInternalRpcClients;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, reported_name};
 use quorate_rds::offerings::{EngineProgram, program_version};
@@ -76,7 +76,7 @@ async fn users(
     region: &RegionName,
     engine: &EngineNameAndVersion,
 ) -> anyhow::Result<Vec<String>> {
-    let catalog = GatewayRegionClients::follow(layout, region)?
+    let catalog = GatewayInternalRpcClients::follow(layout, region)?
         .remote
         .catalog();
     let here = layout.nodes(region);

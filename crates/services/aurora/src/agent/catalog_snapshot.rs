@@ -3,7 +3,7 @@
 use quorate_base::{Epoch, Revision, UnixMillis};
 use quorate_control::{Catalog, CatalogError, StoredRecord, key_of, retry};
 use quorate_rds::clusters::member_parameters::{
-    AuroraEngineParameters, member_parameters, merge_groups,
+    AuroraMemberEffectiveParameters, member_parameters, merge_groups,
 };
 use quorate_rds::clusters::model::{
     Cluster, ClusterMajorUpgrade, ClusterMember, ClusterParameterGroup, VolumeRecord,
@@ -134,14 +134,14 @@ impl MemberCatalogSnapshot {
         merge_groups(self.cluster_group.as_ref(), self.member_group.as_ref())
     }
 
-    pub(super) fn parameters(&self) -> Result<AuroraEngineParameters, ReconcileError> {
+    pub(super) fn parameters(&self) -> Result<AuroraMemberEffectiveParameters, ReconcileError> {
         self.parameters_without(&BTreeSet::new())
     }
 
     pub(super) fn parameters_without(
         &self,
         names: &BTreeSet<String>,
-    ) -> Result<AuroraEngineParameters, ReconcileError> {
+    ) -> Result<AuroraMemberEffectiveParameters, ReconcileError> {
         let mut groups = self.groups();
         groups.withhold(names);
         member_parameters(self.cluster(), self.member(), &groups)
@@ -153,7 +153,7 @@ impl MemberCatalogSnapshot {
         &self,
         host: &AuroraAgentContext,
         wanted: &ClusterMajorUpgrade,
-    ) -> Result<AuroraEngineParameters, ReconcileError> {
+    ) -> Result<AuroraMemberEffectiveParameters, ReconcileError> {
         let view = host.base.catalog.view();
         let cluster_group = view.read::<ClusterParameterGroup>(&wanted.major.parameter_group)?;
         let member_group = match &wanted.member_group {

@@ -14,7 +14,7 @@ use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::engine::{PhysicallyReplicatedServer, ServerProcessHandle};
 use crate::agent::member_state::LocalMemberState;
 use crate::agent::reader::address_of_writer;
-use crate::decide::checkpoint::{WalReplayBacklog, has_successor, is_checkpoint_due};
+use crate::decide::early_engine_checkpoint::{WalReplayBacklog, has_successor, is_checkpoint_due};
 
 /// The pause between two polls.
 const PAUSE: Duration = Duration::from_secs(3);

@@ -14,10 +14,10 @@ use quorate_base::Epoch;
 use quorate_rds_agent::NodeAgentContext;
 use quorate_region::transport::RpcClient;
 use quorate_volume::protocol::VolumeId;
-use quorate_volume::{SegmentHost, VolumeLayout};
+use quorate_volume::{SegmentHost, VolumeSegmentLayout};
 
 use crate::agent::mount_process::MountState;
-use crate::mount_protocol::MountProcessCommand;
+use crate::mount_protocol::MountControlMessage;
 
 /// The configuration of Aurora's agent.
 #[derive(Debug, Clone)]
@@ -52,7 +52,7 @@ pub struct AuroraAgentContext {
     pub(super) archive: Option<Archive>,
     /// The id of this agent process. It changes with each restart of the node.
     pub(super) run: u64,
-    /// The FUSE mounts of volumes on this node, by the unique name from `MountLocationIndex::name`.
+    /// The FUSE mounts of volumes on this node, by the unique name from `MemberMountSlot::name`.
     pub(super) mounts: Mutex<BTreeMap<String, MountHandle>>,
 }
 
@@ -62,10 +62,10 @@ pub(super) struct MountHandle {
     pub(super) volume: VolumeId,
     /// The epoch at which the mount writes; none for a reader's mount.
     pub(super) at: Option<Epoch>,
-    pub(super) orders: mpsc::Sender<MountProcessCommand>,
+    pub(super) orders: mpsc::Sender<MountControlMessage>,
     pub(super) state: watch::Receiver<MountState>,
     /// The placement of the volume's segments, as last sent to the mount process.
-    pub(super) sent_layout: Arc<Mutex<Option<VolumeLayout>>>,
+    pub(super) sent_layout: Arc<Mutex<Option<VolumeSegmentLayout>>>,
 }
 
 impl AuroraAgentContext {

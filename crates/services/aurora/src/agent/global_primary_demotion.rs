@@ -1,6 +1,6 @@
 //! The writer of a global cluster's primary stops taking writes: for a switchover, or because another region has taken over.
 
-use quorate_rds::clusters::model::WriterDemotion;
+use quorate_rds::clusters::model::GlobalPrimaryDemotion;
 use quorate_rds_agent::ReconcileError;
 
 use super::catalog_snapshot::MemberCatalogSnapshot;
@@ -52,14 +52,15 @@ impl LocalMemberState {
             }
             return Ok(true);
         }
-        if assignment.cluster().demotion() != Some(&WriterDemotion::Due) {
+        if assignment.cluster().demotion() != Some(&GlobalPrimaryDemotion::Due) {
             return Ok(false);
         }
         let end = server.sql.cutover().position().await?;
         assignment
             .change(&self.host, |cluster, at| {
                 let mut record = cluster.clone();
-                *record.global.as_mut()?.demotion.as_mut()? = WriterDemotion::At(end.clone());
+                *record.global.as_mut()?.demotion.as_mut()? =
+                    GlobalPrimaryDemotion::At(end.clone());
                 (cluster.epoch == at.epoch).then_some(record)
             })
             .await?;

@@ -8,7 +8,7 @@
 
 use quorate_backup::end_chain;
 use quorate_base::UnixMillis;
-use quorate_control::{MemberReconcileOutcome, retry};
+use quorate_control::{DatabaseMemberReconcileOutcome, retry};
 use quorate_engines::{EngineError, MemberPaths};
 use quorate_rds::clusters::model::{
     AuroraEngineState, Cluster, ClusterContinuousBackup, ClusterMajorUpgrade,
@@ -24,7 +24,7 @@ use quorate_rds_agent::{
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::engine::{EngineShutdownMode, ServerProcessHandle};
 use crate::agent::member_state::LocalMemberState;
-use crate::agent::upgraded_copy;
+use crate::agent::upgraded_data_folder;
 
 impl LocalMemberState {
     /// Runs one supervision round of an upgrade while the old version serves. Returns true if the server was stopped for the
@@ -91,7 +91,7 @@ impl LocalMemberState {
         self.settle(None).await?;
         let base = &self.host.base;
         let place = MemberPaths::new(
-            &self.paths.data().join(upgraded_copy::FOLDER),
+            &self.paths.data().join(upgraded_data_folder::FOLDER),
             &base.account,
         )?;
         prepare_folder(base, &place, &assignment.cluster().resource_id)?;
@@ -130,26 +130,26 @@ impl LocalMemberState {
     pub(super) async fn go_on_upgrading(
         &mut self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let why = String::from("upgrading the data to another major version");
         self.report_state(assignment, AuroraEngineState::Starting, Some(why));
         let wanted = assignment.cluster().upgrades.present.as_ref();
         let Some(upgrading) = self.upgrading.as_mut().filter(|_| wanted.is_some()) else {
             self.upgrading = None;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         };
         match upgrading.poll().await {
             Ok(LocalUpgradePhase::Whole) => {}
-            Ok(_) => return Ok(MemberReconcileOutcome::Waiting),
+            Ok(_) => return Ok(DatabaseMemberReconcileOutcome::Waiting),
             Err(e) => {
                 self.give_up_upgrade(assignment, &e.reason()).await?;
-                return Ok(MemberReconcileOutcome::Done);
+                return Ok(DatabaseMemberReconcileOutcome::Done);
             }
         }
-        upgraded_copy::mark(&self.paths.data(), assignment.epoch().next())
+        upgraded_data_folder::mark(&self.paths.data(), assignment.epoch().next())
             .map_err(EngineError::io("mark the upgraded copy"))?;
         self.declare_upgraded(assignment).await?;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 
     /// Commits the major upgrade in the catalog. Log cannot be replayed across versions, so the current chain of archived log ends.
@@ -211,7 +211,8 @@ impl LocalMemberState {
 
     async fn settle(&self, last: Option<quorate_base::Epoch>) -> Result<bool, EngineError> {
         let volume = self.paths.data();
-        let settling = tokio::task::spawn_blocking(move || upgraded_copy::settle(&volume, last));
+        let settling =
+            tokio::task::spawn_blocking(move || upgraded_data_folder::settle(&volume, last));
         let settled = settling.await.map_err(std::io::Error::other);
         settled
             .and_then(|settled| settled)

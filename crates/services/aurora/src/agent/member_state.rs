@@ -16,10 +16,10 @@ use quorate_rds_agent::{
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use crate::agent::alternate_mount_slots::MemberMountSlot;
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::engine::{EngineRole, EngineShutdownMode, RunningEngine, ServerProcessHandle};
-use crate::agent::mount_locations::MountLocationIndex;
 use crate::agent::mount_process::{MountProcess, MountState};
 use crate::agent::opened_epoch;
 use crate::agent::reader_engine_swap::ReaderEngineSwapState;
@@ -52,7 +52,7 @@ pub(super) struct LocalMemberState {
     pub(super) mount: Option<VolumeMount>,
     pub(super) engine: Option<RunningEngine>,
     /// Which of the member's two mount locations holds the serving engine. The other is for a reader's replacement engine.
-    pub(super) slot: MountLocationIndex,
+    pub(super) slot: MemberMountSlot,
     pub(super) succession: ReaderEngineSwapState,
     /// The relay to a replication source in another region.
     pub(super) relay: Option<CrossRegionRelay>,
@@ -131,7 +131,7 @@ impl LocalMemberState {
             paths,
             mount: None,
             engine: None,
-            slot: MountLocationIndex::First,
+            slot: MemberMountSlot::First,
             succession: ReaderEngineSwapState::default(),
             relay: None,
             source_slot: None,

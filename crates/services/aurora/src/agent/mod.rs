@@ -2,6 +2,7 @@
 //!
 //! Does not choose the writer: the catalog's record does, and the volume's segments fence all others.
 
+mod alternate_mount_slots;
 mod backup;
 mod catalog_snapshot;
 mod checkpoints;
@@ -11,9 +12,8 @@ mod engine;
 mod global_primary_demotion;
 mod main_loop;
 mod major_upgrade;
-mod member_folder;
+mod member_folder_encryption;
 mod member_state;
-mod mount_locations;
 mod mount_process;
 mod opened_epoch;
 mod promotion;
@@ -24,14 +24,14 @@ mod reader_view_refresh;
 mod reconcile_loop;
 mod reconcile_steps;
 mod replica_cluster;
+mod segment_locations;
 mod segment_reconciler;
 mod serverless;
 mod snapshot_import;
 mod start_failures;
 mod trial_restore;
-mod upgraded_copy;
+mod upgraded_data_folder;
 mod volume_copy;
-mod volume_layout;
 mod volume_stall;
 mod writer_engine;
 

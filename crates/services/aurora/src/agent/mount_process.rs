@@ -19,7 +19,7 @@ use quorate_volume::protocol::Lsn;
 use quorate_volume_fs::fuse::force_unmount;
 
 use crate::mount_protocol::{
-    MOUNT_COMMAND, MountEvent, MountProcessCommand, MountSpec, ReaderMountProcessCommand,
+    MOUNT_COMMAND, MountControlMessage, MountEvent, MountSpec, ReaderMountControlMessage,
 };
 
 /// The most commands queued for the mount process.
@@ -55,7 +55,7 @@ pub(super) struct MountState {
 pub(super) struct MountProcess {
     child: Child,
     mountpoint: PathBuf,
-    orders: mpsc::Sender<MountProcessCommand>,
+    orders: mpsc::Sender<MountControlMessage>,
     state: watch::Receiver<MountState>,
 }
 
@@ -97,7 +97,7 @@ impl MountProcess {
         self.state.clone()
     }
 
-    pub(super) fn orders(&self) -> mpsc::Sender<MountProcessCommand> {
+    pub(super) fn orders(&self) -> mpsc::Sender<MountControlMessage> {
         self.orders.clone()
     }
 
@@ -133,7 +133,7 @@ impl MountProcess {
 /// Sends commands to a reader's mount process, such as switching to a newer snapshot (view) of the volume.
 #[derive(Clone)]
 pub(super) struct MountCommandSender {
-    orders: mpsc::Sender<MountProcessCommand>,
+    orders: mpsc::Sender<MountControlMessage>,
     state: watch::Receiver<MountState>,
 }
 
@@ -141,20 +141,20 @@ impl MountCommandSender {
     /// Sends a command to the mount process, and returns its sequence number.
     pub(super) async fn begin(
         &self,
-        step: ReaderMountProcessCommand,
+        step: ReaderMountControlMessage,
     ) -> Result<u64, ReconcileError> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let sent = self
             .orders
-            .send(MountProcessCommand::Step(number, step))
+            .send(MountControlMessage::Step(number, step))
             .await;
         sent.map(|()| number)
             .map_err(|_| ReconcileError::Host(ENDED.to_owned()))
     }
 
     /// Sends a command to a reader's mount process, and waits for its result.
-    pub(super) async fn take(&self, step: ReaderMountProcessCommand) -> Result<(), ReconcileError> {
+    pub(super) async fn take(&self, step: ReaderMountControlMessage) -> Result<(), ReconcileError> {
         let number = self.begin(step).await?;
         let result = |state: &MountState| match (&state.ended, &state.done) {
             (Some(why), _) => Some(Err(why.clone())),
@@ -176,7 +176,7 @@ async fn write_line<T: serde::Serialize>(stdin: &mut ChildStdin, line: &T) -> st
     stdin.write_all(&line).await
 }
 
-async fn give_orders(mut stdin: ChildStdin, mut waiting: mpsc::Receiver<MountProcessCommand>) {
+async fn give_orders(mut stdin: ChildStdin, mut waiting: mpsc::Receiver<MountControlMessage>) {
     while let Some(order) = waiting.recv().await {
         if let Err(e) = write_line(&mut stdin, &order).await {
             return tracing::debug!(error = %e, "a mount process no longer accepts commands");

@@ -11,7 +11,7 @@ use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::engine::{EngineRole, EngineShutdownMode};
 use crate::agent::member_state::LocalMemberState;
 use crate::agent::writer_engine::update_internal_objects;
-use crate::mount_protocol::ReaderMountProcessCommand;
+use crate::mount_protocol::ReaderMountControlMessage;
 
 impl LocalMemberState {
     pub(super) fn is_promotable(&self, assignment: &MemberCatalogSnapshot) -> bool {
@@ -46,7 +46,7 @@ impl LocalMemberState {
         }
         // Fencing the old writer waits for a write quorum of segments, without a timeout. The member's reconcile loop keeps polling
         // meanwhile.
-        let seal = ReaderMountProcessCommand::Seal(VolumeEpoch(assignment.epoch().0), layout);
+        let seal = ReaderMountControlMessage::Seal(VolumeEpoch(assignment.epoch().0), layout);
         mount.process.steps().begin(seal).await.map(drop)
     }
 
@@ -66,9 +66,9 @@ impl LocalMemberState {
         let steps = mount.process.steps();
         let handed_over = async {
             reader.stop_following().await?;
-            steps.take(ReaderMountProcessCommand::InheritLog).await?;
+            steps.take(ReaderMountControlMessage::InheritLog).await?;
             reader.begin_promotion().await?;
-            steps.take(ReaderMountProcessCommand::HandOver).await
+            steps.take(ReaderMountControlMessage::HandOver).await
         };
         if let Err(error) = handed_over.await {
             tracing::warn!(member = %assignment.name(), %error, "the running reader cannot be promoted: its engine restarts");
@@ -104,7 +104,7 @@ impl LocalMemberState {
         match mount
             .process
             .steps()
-            .take(ReaderMountProcessCommand::Remount)
+            .take(ReaderMountControlMessage::Remount)
             .await
         {
             Ok(()) => mount.moving = None,

@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::record_changes;
-use quorate_rds::proxies::PlannedFailoverOrReboot;
+use quorate_rds::proxies::ProxyDrainCause;
 use quorate_rds_agent::{ReconcileError, disk_of};
 
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
@@ -46,9 +46,9 @@ impl LocalMemberState {
     pub(super) async fn supervise_reader(
         &mut self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let Some(server) = self.server() else {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         };
         let following = server.cluster.following().await?;
         self.send_report(AuroraMemberReport {
@@ -60,7 +60,7 @@ impl LocalMemberState {
             detail: following.trouble,
         });
         if self.crash_on_order().await {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         let writer = writer_address(assignment);
         if self.is_alone && writer.is_some() {
@@ -69,7 +69,7 @@ impl LocalMemberState {
                 .change(&self.host, record_changes::member_builds)
                 .await?;
             self.end_all(EngineShutdownMode::AtOnce).await;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if writer.is_some() && self.view_follows != assignment.cluster().unrepeatable_at {
             tracing::info!(member = %assignment.name(), "the writer's log does not give its data: the reader restarts on a newer view");
@@ -77,15 +77,15 @@ impl LocalMemberState {
                 .change(&self.host, record_changes::member_builds)
                 .await?;
             self.end_all(EngineShutdownMode::AtOnce).await;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if let Some(writer) = writer
             && server.cluster.keep_source(self, writer).await?
         {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if self.reconcile_replacement(assignment, &server).await {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         self.is_current |= following.streams;
         server
@@ -96,7 +96,7 @@ impl LocalMemberState {
             return self.supervise_without_writer(assignment, &server).await;
         }
         let Some(writer) = writer else {
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         };
         if following.paused && server.cluster.is_outgrown(self, assignment).await? {
             return self.drain_for_higher_limits(assignment, &server).await;
@@ -106,7 +106,7 @@ impl LocalMemberState {
             && !self.stays_for_clients(&server).await?
             && self.leave_for_a_newer_view(assignment).await?
         {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if !following.streams {
             return self.watch_stream(assignment).await;
@@ -124,18 +124,18 @@ impl LocalMemberState {
         &mut self,
         assignment: &MemberCatalogSnapshot,
         server: &ServerProcessHandle,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
-        let restart = PlannedFailoverOrReboot::of_reader(
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
+        let restart = ProxyDrainCause::of_reader(
             assignment.cluster(),
             assignment.member(),
             &self.host.base.config.node,
         );
         if !restart.request(&self.host.base.catalog).await? {
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         self.stops_for_higher_limits(assignment, server).await?;
         restart.finish(&self.host.base.catalog).await?;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 
     /// Stops an engine whose replay is blocked because its source has a higher limit, such as `max_connections`. It then restarts
@@ -162,17 +162,17 @@ impl LocalMemberState {
         &mut self,
         assignment: &MemberCatalogSnapshot,
         server: &ServerProcessHandle,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.silent_since = None;
         if self.is_current {
             return self.keep_reading(assignment, server).await;
         }
         if assignment.cluster().writer_runs() {
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         tracing::info!(member = %assignment.name(), "the reader's view is old and there is no writer to follow: the reader restarts");
         self.end_all(EngineShutdownMode::AtOnce).await;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 
     /// Reports to the catalog that the reader serves queries, and reconciles its parameters.
@@ -180,7 +180,7 @@ impl LocalMemberState {
         &mut self,
         assignment: &MemberCatalogSnapshot,
         server: &ServerProcessHandle,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let address = server.sql.address().await;
         let draining = self.succession.draining();
         let member = assignment.member();
@@ -195,7 +195,7 @@ impl LocalMemberState {
                     Some(record)
                 })
                 .await?;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         self.keep_parameters(assignment, server).await
     }
@@ -256,18 +256,18 @@ impl LocalMemberState {
     async fn watch_stream(
         &mut self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let now = Instant::now();
         let since = *self.silent_since.get_or_insert(now);
         if now.saturating_duration_since(since) < STREAM_TIMEOUT {
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         tracing::warn!(member = %assignment.name(), "the reader receives no stream although the writer is running: the reader is rebuilt");
         assignment
             .change(&self.host, record_changes::member_builds)
             .await?;
         self.end_all(EngineShutdownMode::AtOnce).await;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 }
 

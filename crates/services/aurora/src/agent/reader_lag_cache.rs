@@ -19,9 +19,9 @@ const KEPT_FOR: Duration = Duration::from_secs(12);
 
 /// The last known lags in milliseconds, by DB instance identifier.
 #[derive(Default)]
-pub(super) struct ReaderLags(BTreeMap<String, (u64, Instant)>);
+pub(super) struct TopologyReaderLagCache(BTreeMap<String, (u64, Instant)>);
 
-impl ReaderLags {
+impl TopologyReaderLagCache {
     /// Queries the nodes of the readers whose cached lag is stale.
     pub(super) async fn refresh(
         &mut self,

@@ -13,7 +13,7 @@ use quorate_rds_agent::ReconcileError;
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::engine::ServerProcessHandle;
 use crate::agent::member_state::LocalMemberState;
-use crate::mount_protocol::ReaderMountProcessCommand;
+use crate::mount_protocol::ReaderMountControlMessage;
 
 /// The growth of a reader's locally written pages (its overlay) at which it switches to a newer snapshot (view) of the volume.
 /// `aurora_overlay_bytes` may set a lower limit.
@@ -104,7 +104,7 @@ impl LocalMemberState {
         let epoch = assignment.epoch();
         moving.under_way.spawn(async move {
             steps
-                .take(ReaderMountProcessCommand::OpenView(layout.clone()))
+                .take(ReaderMountControlMessage::OpenView(layout.clone()))
                 .await?;
             // Check that the writer is unchanged: a replaced writer would report a log position behind that of the reader's new
             // volume snapshot.
@@ -124,7 +124,7 @@ impl LocalMemberState {
                 return Err(ReconcileError::Host(String::from("the volume has grown")));
             }
             reader.catch_up(&writer).await?;
-            steps.take(ReaderMountProcessCommand::MoveView).await
+            steps.take(ReaderMountControlMessage::MoveView).await
         });
         Ok(())
     }

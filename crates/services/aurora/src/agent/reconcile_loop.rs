@@ -1,10 +1,10 @@
 //! The reconcile loop of one member: reads the state, decides the next step and executes it, until the member is gone.
 
 use quorate_control::{
-    HeavyWorkKind, HeavyWorkTicket, MemberReconcileOutcome, QUEUED, ReconcilableMember,
+    DatabaseMemberReconcileOutcome, HeavyWorkKind, HeavyWorkTicket, QUEUED, ReconcilableMember,
 };
 use quorate_rds::clusters::model::ClusterStatus;
-use quorate_rds::proxies::PlannedFailoverOrReboot;
+use quorate_rds::proxies::ProxyDrainCause;
 use quorate_rds_agent::ReconcileError;
 
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
@@ -15,11 +15,11 @@ use crate::decide::member::{MemberStep, decide_member};
 impl ReconcilableMember for LocalMemberState {
     type Error = ReconcileError;
 
-    async fn poll(&mut self) -> Result<MemberReconcileOutcome, ReconcileError> {
+    async fn poll(&mut self) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.asleep
             .take_if(|assignment| !assignment.is_current(&self.host.base.catalog));
         if self.asleep.is_some() {
-            return Ok(MemberReconcileOutcome::Asleep);
+            return Ok(DatabaseMemberReconcileOutcome::Asleep);
         }
         // Take the ticket for the node's heavy-work queue, so that an early return releases it.
         let mut turn = self.turn.take();
@@ -38,13 +38,13 @@ impl ReconcilableMember for LocalMemberState {
         let facts = self.facts(&assignment);
         let step = decide_member(&facts);
         if step == MemberStep::Restart && assignment.member().order.is_some() {
-            let reboot = PlannedFailoverOrReboot {
+            let reboot = ProxyDrainCause {
                 reboot_of: Some(self.resource_id.clone()),
-                ..PlannedFailoverOrReboot::of_members(assignment.cluster(), [assignment.member()])
+                ..ProxyDrainCause::of_members(assignment.cluster(), [assignment.member()])
             };
             if !reboot.request(&self.host.base.catalog).await? {
-                self.inputs.push(PlannedFailoverOrReboot::inputs());
-                return Ok(MemberReconcileOutcome::Waiting);
+                self.inputs.push(ProxyDrainCause::inputs());
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
         }
         // Only initialization queues as heavy work. Starting a writer or its readers is part of a failover, and must not wait.
@@ -52,7 +52,7 @@ impl ReconcilableMember for LocalMemberState {
         if !self.host.base.turns.admits(&mut turn, work) {
             self.turn = turn;
             self.report_waiting(&assignment, QUEUED);
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
             // The member no longer just runs or upgrades its engine, so cancel any major upgrade in progress.
@@ -70,7 +70,7 @@ impl ReconcilableMember for LocalMemberState {
             tracing::warn!(member = %assignment.name(), %error, "a serverless member was not measured");
         }
         let progress = self.perform(&assignment, step).await?;
-        if progress == MemberReconcileOutcome::Steady {
+        if progress == DatabaseMemberReconcileOutcome::Steady {
             self.failing_since = None;
             let cluster = assignment.cluster();
             let needs_polls = cluster.scaling_of(assignment.member()).is_some()
@@ -78,10 +78,10 @@ impl ReconcilableMember for LocalMemberState {
                 || cluster.settings.iam_authentication
                 || self.succession.is_under_way();
             if cluster.status == ClusterStatus::Available && !needs_polls {
-                return Ok(MemberReconcileOutcome::Idle);
+                return Ok(DatabaseMemberReconcileOutcome::Idle);
             }
         }
-        self.asleep = (progress == MemberReconcileOutcome::Asleep).then_some(assignment);
+        self.asleep = (progress == DatabaseMemberReconcileOutcome::Asleep).then_some(assignment);
         Ok(progress)
     }
 

@@ -5,25 +5,25 @@ use std::time::Duration;
 
 use rand::RngExt;
 
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_disposal::DisposalReason;
 use quorate_engines::EngineError;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::record_changes;
 use quorate_rds_agent::{ReconcileError, listen_address};
-use quorate_volume::VolumeLayout;
+use quorate_volume::VolumeSegmentLayout;
 use quorate_volume::protocol::{VolumeEpoch, VolumeId};
 use quorate_volume_fs::fuse::force_unmount;
 
+use crate::agent::alternate_mount_slots::MemberMountSlot;
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::dependencies::MountHandle;
 use crate::agent::engine::{EngineRole, EngineShutdownMode};
 use crate::agent::member_state::{LocalMemberState, VolumeMount};
-use crate::agent::mount_locations::MountLocationIndex;
 use crate::agent::mount_process::MountProcess;
 use crate::agent::opened_epoch;
 use crate::agent::reader_view_refresh::ViewRefreshState;
-use crate::agent::volume_layout::layout_of;
+use crate::agent::segment_locations::layout_of;
 use crate::decide::member::MemberStep;
 use crate::mount_protocol::{MountMode, MountSpec};
 
@@ -36,7 +36,7 @@ impl LocalMemberState {
         &mut self,
         assignment: &MemberCatalogSnapshot,
         step: MemberStep,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         match step {
             MemberStep::StopAll => self.end_all(EngineShutdownMode::AtOnce).await,
             MemberStep::StopInOrder => self.end_all(EngineShutdownMode::InOrder).await,
@@ -46,7 +46,7 @@ impl LocalMemberState {
                 assignment
                     .change(&self.host, record_changes::member_stopped)
                     .await?;
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             MemberStep::Pause => return self.pause(assignment).await,
             MemberStep::LetGo => return self.let_go(assignment).await,
@@ -57,7 +57,7 @@ impl LocalMemberState {
             MemberStep::Remount => self.remount(assignment).await,
             MemberStep::MountReader if self.is_backing_off() => {
                 self.report_waiting(assignment, "the last mount was unusable");
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             MemberStep::MountReader => return self.mount_reader(assignment).await,
             MemberStep::Initialize => return self.initialize(assignment).await,
@@ -72,10 +72,10 @@ impl LocalMemberState {
             MemberStep::Supervise => return self.supervise_reader(assignment).await,
             MemberStep::Wait(why) => {
                 self.report_waiting(assignment, why);
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
         }
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 
     pub(super) fn report_waiting(&mut self, assignment: &MemberCatalogSnapshot, why: &str) {
@@ -92,7 +92,7 @@ impl LocalMemberState {
     /// Removes the local files of a member that was deleted or placed elsewhere, once a quorum read confirms that.
     pub(super) async fn leave_when_gone(
         &mut self,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let clusters = self.host.base.catalog.list::<Cluster>().await?;
         let node = &self.host.base.config.node;
         let mut members = clusters.iter().flat_map(|c| c.record.members.values());
@@ -100,18 +100,18 @@ impl LocalMemberState {
             m.resource_id == self.resource_id && m.node.as_ref() == Some(node)
         };
         if members.any(here) {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         tracing::info!(resource = %self.resource_id, "a cluster member is no longer on this node");
         self.remove().await?;
-        Ok(MemberReconcileOutcome::Gone)
+        Ok(DatabaseMemberReconcileOutcome::Gone)
     }
 
     async fn remove(&mut self) -> Result<(), ReconcileError> {
         self.end_all(EngineShutdownMode::AtOnce).await;
         // An earlier incarnation of this node may have left a stale mount.
         force_unmount(&self.paths.data());
-        self.clear_slot(MountLocationIndex::Second);
+        self.clear_slot(MemberMountSlot::Second);
         self.paths.remove_all(&DisposalReason::Scratch)?;
         let key = AuroraMemberReport::key(&self.resource_id);
         self.host.base.lease.observe(&key, None);
@@ -121,7 +121,7 @@ impl LocalMemberState {
     async fn let_go(
         &mut self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.remove().await?;
         let node = self.host.base.config.node.clone();
         assignment
@@ -129,7 +129,7 @@ impl LocalMemberState {
                 record_changes::member_cleaned_up(cluster, at.member, &node)
             })
             .await?;
-        Ok(MemberReconcileOutcome::Waiting)
+        Ok(DatabaseMemberReconcileOutcome::Waiting)
     }
 
     /// Stops the writer's remaining processes and reports that. The controller then assigns another writer or epoch.
@@ -144,7 +144,7 @@ impl LocalMemberState {
     pub(super) fn layout(
         &self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<VolumeLayout, ReconcileError> {
+    ) -> Result<VolumeSegmentLayout, ReconcileError> {
         let volume = VolumeId(assignment.cluster().resource_id.clone());
         let layout = layout_of(self.host.base.catalog.view(), &volume)?;
         layout.ok_or_else(|| {
@@ -185,11 +185,11 @@ impl LocalMemberState {
     async fn mount_reader(
         &mut self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let alone = !assignment.cluster().writer_runs();
         let mode = MountMode::Reader {
             view: rand::rng().random(),
-            overlay: self.overlay(MountLocationIndex::First),
+            overlay: self.overlay(MemberMountSlot::First),
             alone,
             // A replica cluster's readers cannot switch to newer snapshots of the volume: its writer stays in recovery, so pages
             // may revert to older versions.
@@ -205,13 +205,13 @@ impl LocalMemberState {
             && self.awaits_checkpoint(assignment).await
         {
             self.report_waiting(assignment, "waiting for the writer's checkpoint");
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         self.start_mount(assignment, mode, None).await?;
         self.is_alone = alone;
         self.view_follows = assignment.cluster().unrepeatable_at;
         self.is_current = alone;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 
     async fn start_mount(
@@ -221,8 +221,8 @@ impl LocalMemberState {
         at: Option<quorate_base::Epoch>,
     ) -> Result<(), ReconcileError> {
         self.report_state(assignment, AuroraEngineState::Mounting, None);
-        self.clear_slot(MountLocationIndex::Second);
-        self.slot = MountLocationIndex::First;
+        self.clear_slot(MemberMountSlot::Second);
+        self.slot = MemberMountSlot::First;
         self.mount = Some(self.spawn_mount(assignment, mode, at, self.slot).await?);
         Ok(())
     }
@@ -232,7 +232,7 @@ impl LocalMemberState {
         assignment: &MemberCatalogSnapshot,
         mode: MountMode,
         at: Option<quorate_base::Epoch>,
-        slot: MountLocationIndex,
+        slot: MemberMountSlot,
     ) -> Result<VolumeMount, ReconcileError> {
         let base = &self.host.base;
         let mountpoint = self.mountpoint(slot);
@@ -274,16 +274,18 @@ impl LocalMemberState {
     async fn initialize(
         &mut self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         if self.paths.data().join(INITIALIZED).exists() {
             return self
                 .start_writer(assignment)
                 .await
-                .map(|()| MemberReconcileOutcome::Done);
+                .map(|()| DatabaseMemberReconcileOutcome::Done);
         }
         if let Some(id) = &assignment.cluster().instance_snapshot {
-            if self.import_snapshot(assignment, id).await? == MemberReconcileOutcome::Waiting {
-                return Ok(MemberReconcileOutcome::Waiting);
+            if self.import_snapshot(assignment, id).await?
+                == DatabaseMemberReconcileOutcome::Waiting
+            {
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
         } else {
             self.report_state(
@@ -295,7 +297,7 @@ impl LocalMemberState {
         }
         std::fs::write(self.paths.data().join(INITIALIZED), b"")
             .map_err(EngineError::io("mark the volume as made"))?;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 
     /// Starts this Aurora instance's engine on the mounted volume, in the role `part`.

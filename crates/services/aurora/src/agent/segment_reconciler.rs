@@ -14,11 +14,11 @@ use quorate_rds::clusters::record_changes;
 use quorate_volume::protocol::{
     AnnouncedDurablePoint, GroupIndex, Lsn, MembershipEpoch, SegmentId, VolumeId,
 };
-use quorate_volume::{CloneOrigin, SegmentInitMode, SegmentStatus, VolumeLayout};
+use quorate_volume::{SegmentCloneSource, SegmentInitMode, SegmentStatus, VolumeSegmentLayout};
 
 use crate::agent::dependencies::{AuroraAgentContext, MountHandle};
-use crate::agent::volume_layout::layout_of;
-use crate::mount_protocol::MountProcessCommand;
+use crate::agent::segment_locations::layout_of;
+use crate::mount_protocol::MountControlMessage;
 
 /// How often the node reconciles its volume segments and mounts with the catalog.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -131,7 +131,7 @@ async fn reconcile_volume(
 /// Creates the volume's segments that the catalog places on this node, and records in the catalog that they exist.
 async fn make_segments(
     host: &AuroraAgentContext,
-    layout: &VolumeLayout,
+    layout: &VolumeSegmentLayout,
     stored: &StoredRecord<VolumeRecord>,
 ) -> Result<(), CatalogError> {
     // Create or remove segments only on the newest record, since a starting node's catalog view is stale. A stale record could make
@@ -177,7 +177,7 @@ async fn make_segments(
 async fn newest(
     host: &AuroraAgentContext,
     volume: &VolumeId,
-) -> Result<Option<(StoredRecord<VolumeRecord>, VolumeLayout)>, CatalogError> {
+) -> Result<Option<(StoredRecord<VolumeRecord>, VolumeSegmentLayout)>, CatalogError> {
     let catalog = &host.base.catalog;
     let stored = catalog.read::<VolumeRecord>(&volume.0).await?;
     let layout = layout_of(catalog.view(), volume)?;
@@ -218,7 +218,7 @@ fn segment_origin(
             vdl: origin.vdl,
             tail: group.tail,
         };
-        Some(CloneOrigin {
+        Some(SegmentCloneSource {
             source,
             complete,
             view: origin.view,
@@ -254,7 +254,10 @@ async fn forget_when_gone(
 ///
 /// A writer gets the layout only if the catalog, read after the layout, still has its epoch. New segments have not fenced any epoch
 /// yet, so a replaced writer could write there.
-fn send_layout(host: &AuroraAgentContext, layout: &VolumeLayout) -> Result<(), CatalogError> {
+fn send_layout(
+    host: &AuroraAgentContext,
+    layout: &VolumeSegmentLayout,
+) -> Result<(), CatalogError> {
     let mounts = host.mounts().clone();
     let clusters = host.base.catalog.view().table::<Cluster>()?;
     let cluster = clusters.indexed(&layout.volume.0).next();
@@ -271,7 +274,7 @@ fn send_layout(host: &AuroraAgentContext, layout: &VolumeLayout) -> Result<(), C
         if is_mounted
             && mount.sent_layout.lock().expect("no holder panics").as_ref() != Some(layout)
         {
-            let order = MountProcessCommand::Layout(layout.clone());
+            let order = MountControlMessage::Layout(layout.clone());
             if mount.orders.try_send(order).is_ok() {
                 *mount.sent_layout.lock().expect("no holder panics") = Some(layout.clone());
             }

@@ -5,20 +5,20 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
-use quorate_control::{MemberReconcileOutcome, Txn};
+use quorate_control::{DatabaseMemberReconcileOutcome, Txn};
 use quorate_engines::{EngineError, HostCapacity};
 use quorate_rds::clusters::model::{AuroraEngineState, CapacityInHalfAcus};
 use quorate_rds::clusters::record_changes;
 use quorate_rds::events::instance_event;
-use quorate_rds::model::{CopyLifecycleState, EventCategory};
+use quorate_rds::model::{EventCategory, InstanceMemberLifecycle};
 use quorate_rds_agent::{ReconcileError, metric_subjects};
 use quorate_volume::protocol::VolumeId;
-use quorate_volume::redo_backup::SegmentRedoReader;
+use quorate_volume::redo_backup::BackupRedoReader;
 
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::engine::{EngineShutdownMode, ServerProcessHandle};
 use crate::agent::member_state::LocalMemberState;
-use crate::agent::volume_layout::layout_of;
+use crate::agent::segment_locations::layout_of;
 use crate::decide::serverless_capacity::CapacityDemandHistory;
 
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
@@ -180,22 +180,22 @@ impl LocalMemberState {
     pub(super) async fn pause(
         &mut self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
-        if assignment.member().state == CopyLifecycleState::Running
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
+        if assignment.member().state == InstanceMemberLifecycle::Running
             && let (Some(server), Some(meter)) = (self.server(), &mut self.meter)
         {
             let is_followed = assignment.writes()
                 && assignment
                     .cluster()
                     .readers()
-                    .any(|(_, reader)| reader.state == CopyLifecycleState::Running);
+                    .any(|(_, reader)| reader.state == InstanceMemberLifecycle::Running);
             let is_drained = meter
                 .draining_since
                 .get_or_insert_with(Instant::now)
                 .elapsed()
                 >= DRAIN;
             if !is_drained || is_followed {
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             meter.poll_clients(&server).await?;
             if !self.is_idle(assignment) {
@@ -209,7 +209,7 @@ impl LocalMemberState {
                     .filter(|_| cluster == assignment.cluster())
             };
             assignment.change(&self.host, unchanged).await?;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if !assignment.member().sleeps() || self.mount.is_some() {
             if assignment.writes()
@@ -233,12 +233,12 @@ impl LocalMemberState {
                 self.announce(assignment, "Successfully paused the DB instance.")
                     .await?;
             }
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if assignment.parameters()?.digest != assignment.member().parameters_applied.digest {
             return self.resume(assignment).await;
         }
-        Ok(MemberReconcileOutcome::Asleep)
+        Ok(DatabaseMemberReconcileOutcome::Asleep)
     }
 
     /// Waits until the segments learn from the writer's heartbeat that its last records are durable. Otherwise those cannot be
@@ -252,7 +252,7 @@ impl LocalMemberState {
         let Some(layout) = layout_of(catalog.view(), &volume)? else {
             return Ok(());
         };
-        let source = SegmentRedoReader::new(
+        let source = BackupRedoReader::new(
             self.host.caller.clone(),
             layout,
             self.host.base.config.node.clone(),
@@ -282,13 +282,13 @@ impl LocalMemberState {
     async fn resume(
         &self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         assignment
             .change(&self.host, |cluster, at| {
                 record_changes::resumed(cluster, |name| name == at.member)
             })
             .await?;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 
     async fn announce(

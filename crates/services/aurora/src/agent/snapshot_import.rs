@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::EngineError;
 use quorate_rds::clusters::model::AuroraEngineState;
 use quorate_rds::model::{InstanceRestoreSource, Snapshot, SnapshotStatus};
@@ -19,7 +19,7 @@ impl LocalMemberState {
         &mut self,
         assignment: &MemberCatalogSnapshot,
         id: &str,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.report_state(
             assignment,
             AuroraEngineState::Starting,
@@ -33,7 +33,9 @@ impl LocalMemberState {
             .map(|it| (it.record.status, it.record.object))
         {
             Some((SnapshotStatus::Available, Some(object))) => object,
-            Some((SnapshotStatus::Creating, _)) => return Ok(MemberReconcileOutcome::Waiting),
+            Some((SnapshotStatus::Creating, _)) => {
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
+            }
             _ => {
                 return Err(ReconcileError::Configuration(format!(
                     "snapshot {id} of its source is not available: create the cluster again"
@@ -52,7 +54,7 @@ impl LocalMemberState {
             assignment.engine().prepare_snapshot(self, assignment),
         )
         .await?;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 }
 

@@ -59,7 +59,7 @@ fn stuck(status: &VolumeStatus) -> Option<GroupIndex> {
 mod tests {
     use super::*;
     use quorate_volume::protocol::{MembershipEpoch, VolumeEpoch};
-    use quorate_volume::{SegmentCopyStatus, WriterGroupStatus};
+    use quorate_volume::{WriterGroupStatus, WriterSegmentStatus};
 
     /// A test volume status whose second protection group has these segment complete LSNs (SCLs). The group is complete up to the
     /// fourth highest.
@@ -74,7 +74,7 @@ mod tests {
                 complete: Lsn(sorted[2]),
                 copies: (0..)
                     .zip(scls)
-                    .map(|(copy, scl)| SegmentCopyStatus {
+                    .map(|(copy, scl)| WriterSegmentStatus {
                         copy,
                         node: "us-east-1a-1".parse().unwrap(),
                         scl: Lsn(scl),

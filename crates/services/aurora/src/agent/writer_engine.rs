@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::EngineError;
 use quorate_mysql::UNREPEATABLE;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
@@ -121,18 +121,18 @@ impl LocalMemberState {
     pub(super) async fn supervise_writer(
         &mut self,
         assignment: &MemberCatalogSnapshot,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let Some(server) = self.server() else {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         };
         if self.is_promoted(assignment) {
             return self
                 .promote_replica(assignment, &server)
                 .await
-                .map(|()| MemberReconcileOutcome::Done);
+                .map(|()| DatabaseMemberReconcileOutcome::Done);
         }
         if self.keep_demotion(assignment, &server).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         let is_promoting = assignment
             .cluster()
@@ -150,7 +150,7 @@ impl LocalMemberState {
             && following.paused
             && self.stops_for_higher_limits(assignment, &server).await?
         {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         let (lag_ms, trouble) = following.map_or((None, None), |f| (f.lag_ms, f.trouble));
         let detail = self.storage_trouble().or(trouble);
@@ -163,14 +163,14 @@ impl LocalMemberState {
             detail,
         });
         if self.keep_version(assignment).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if self.keep_upgrade(assignment, &server).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         self.keep_statistics(assignment, &server).await?;
         if self.crash_on_order().await || self.keep_password(assignment, &server).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         self.keep_readers_equal(assignment, &server).await?;
         server.cluster.keep_logs().await?;
@@ -265,7 +265,7 @@ impl LocalMemberState {
         &mut self,
         assignment: &MemberCatalogSnapshot,
         server: &ServerProcessHandle,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let digest = assignment.parameters()?.digest;
         let members = assignment.reported_members();
         let engine = self.engine.as_ref();
@@ -288,7 +288,7 @@ impl LocalMemberState {
             EngineParameterStatus::of(digest, taken, Some(&assignment.groups()), &self.withheld);
         let before = &assignment.member().parameters_applied;
         if *before == applied {
-            return Ok(MemberReconcileOutcome::Steady);
+            return Ok(DatabaseMemberReconcileOutcome::Steady);
         }
         let news = applied
             .change_event_message(before)
@@ -301,7 +301,7 @@ impl LocalMemberState {
                 record_changes::parameters_taken(cluster, at, &applied)
             })
             .await?;
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 }
 

@@ -7,7 +7,7 @@ use rand::RngExt;
 use quorate_backup::{BASE_PAUSE_MS, BaseBackup, decide_expiry, is_base_due, retention_start};
 use quorate_base::UnixMillis;
 use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
-use quorate_rds::clusters::backup_roles::{ArchiverAssignmentStep, bases_of, decide_archiver};
+use quorate_rds::clusters::backup_roles::{RedoArchiverAssignmentStep, bases_of, decide_archiver};
 use quorate_rds::clusters::model::{
     Cluster, ClusterContinuousBackup, ClusterSnapshot, ClusterStatus, VolumeCopyAttempt,
 };
@@ -19,7 +19,7 @@ use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::snapshot::readers_of;
 use crate::controller::trial_restore::plan_trial;
 use crate::decide::trial_restore::is_trusted;
-use crate::decide::volume_copy_assignment::{VolumeCopyReadStrategy, decide_reading};
+use crate::decide::volume_copy_assignment::{VolumeCopyAccessMode, decide_reading};
 
 const DAY_MS: u64 = 86_400_000;
 /// How long a cluster's first automated snapshot waits for a DB instance. A clone usually gets one at once, and its writer would
@@ -79,9 +79,9 @@ fn plan_archiver(
         world.now,
     );
     let (next, what) = match decision {
-        ArchiverAssignmentStep::Wait => return None,
-        ArchiverAssignmentStep::Over(why) => (archiver?.failed(why.clone(), world.now), why),
-        ArchiverAssignmentStep::Begin { node, number } => {
+        RedoArchiverAssignmentStep::Wait => return None,
+        RedoArchiverAssignmentStep::Over(why) => (archiver?.failed(why.clone(), world.now), why),
+        RedoArchiverAssignmentStep::Begin { node, number } => {
             let what = format!("attempt {number} on {node}");
             let next = VolumeCopyAttempt {
                 number,
@@ -141,7 +141,7 @@ fn plan_base(
     bases.retain(|base| is_trusted(&backup.record, base));
     let window = &cluster.settings.backup_window;
     let is_due = match decide_reading(cluster) {
-        VolumeCopyReadStrategy::BesideWriter => is_base_due(
+        VolumeCopyAccessMode::BesideWriter => is_base_due(
             &backup.record.chains,
             &bases,
             began.max(),
@@ -149,12 +149,12 @@ fn plan_base(
             world.now,
         ),
         // Without a writer the data does not change, so one snapshot is enough.
-        VolumeCopyReadStrategy::AtOwnEpoch => {
+        VolumeCopyAccessMode::AtOwnEpoch => {
             world.now.millis_since(cluster.created_at) >= INSTANCE_WAIT_MS
                 && began
                     .all(|(at, is_failed)| is_failed && world.now.millis_since(at) >= BASE_PAUSE_MS)
         }
-        VolumeCopyReadStrategy::NotYet => false,
+        VolumeCopyAccessMode::NotYet => false,
     };
     if !is_due {
         return None;

@@ -3,7 +3,7 @@
 use quorate_base::is_within_window;
 use quorate_control::{PlannedCatalogChange, StoredRecord};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMajorUpgrade, ClusterMemberRunIntent, ClusterStatus,
+    Cluster, ClusterMajorUpgrade, ClusterStatus, MemberDeletionIntent,
 };
 use quorate_rds::decide::major_upgrade::{MajorUpgradeStep, decide_upgrade};
 use quorate_rds::model::{DesiredInstanceState, EventCategory, InstanceStatus, MajorUpgradeStage};
@@ -102,7 +102,7 @@ fn begin(
     record.pending.apply_now &= !record.pending.is_empty();
     record.status = ClusterStatus::Upgrading;
     let members = record.members.values_mut();
-    for member in members.filter(|m| m.desired == ClusterMemberRunIntent::Running) {
+    for member in members.filter(|m| m.desired == MemberDeletionIntent::Running) {
         if member.status == InstanceStatus::Available {
             member.status = InstanceStatus::Upgrading;
         }

@@ -3,11 +3,11 @@
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{PlannedCatalogChange, StoredRecord};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMember, ClusterMemberRunIntent, MemberIdentifierIndex,
+    Cluster, ClusterMember, MemberDeletionIntent, MemberIdentifierIndex,
 };
 use quorate_rds::clusters::record_changes::{self, set_state};
 use quorate_rds::decide::placement::{PlacementCandidate, decide_placement};
-use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, EventCategory};
+use quorate_rds::model::{DesiredInstanceState, EventCategory, InstanceMemberLifecycle};
 
 use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, add_event, change};
@@ -25,8 +25,8 @@ pub(super) fn plan_unresponsive_members(
             .node
             .as_ref()
             .is_some_and(|n| !world.roster.is_alive(n));
-        if away && member.state == CopyLifecycleState::Running {
-            set_state(member, CopyLifecycleState::Building, world.now);
+        if away && member.state == InstanceMemberLifecycle::Running {
+            set_state(member, InstanceMemberLifecycle::Building, world.now);
             silent.push(id.as_str());
         }
     }
@@ -46,7 +46,7 @@ pub(super) fn plan_departure(
     let cluster = &stored.record;
     let gone = |(id, member): &(&String, &ClusterMember)| match &member.node {
         // A deleted member without a node has already been cleaned up, so remove it even if other members were added since.
-        None => member.desired == ClusterMemberRunIntent::Deleted,
+        None => member.desired == MemberDeletionIntent::Deleted,
         Some(node) => {
             !world.roster.is_alive(node) && record_changes::may_stop_deleted_member(cluster, id)
         }
@@ -85,7 +85,7 @@ pub(super) fn plan_placement(
     if cluster.desired != DesiredInstanceState::Running {
         return None;
     }
-    let wanted = |member: &ClusterMember| member.desired == ClusterMemberRunIntent::Running;
+    let wanted = |member: &ClusterMember| member.desired == MemberDeletionIntent::Running;
     for (id, member) in cluster.members.iter().filter(|(_, member)| wanted(member)) {
         let node = match &member.node {
             None => for_member(world, cluster, id, member),
@@ -115,7 +115,7 @@ pub(super) fn place(member: &mut ClusterMember, node: NodeId, now: UnixMillis) {
     member.following = None;
     // Use the time in seconds as the incarnation number, so that no earlier incarnation on this node has the same.
     member.incarnation = u32::try_from(now.0 / 1_000).unwrap_or(u32::MAX);
-    member.state = CopyLifecycleState::Placed;
+    member.state = InstanceMemberLifecycle::Placed;
     member.since = now;
 }
 

@@ -3,7 +3,7 @@
 use quorate_base::is_within_window;
 use quorate_control::{EndpointAddress, PlannedCatalogChange, StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMemberRunIntent, ClusterStatus, QueuedMemberOperation,
+    Cluster, ClusterStatus, MemberDeletionIntent, QueuedMemberOperation,
 };
 use quorate_rds::clusters::record_changes::{move_endpoint, writer_endpoint_id};
 use quorate_rds::model::{DesiredInstanceState, EventCategory, InstanceStatus};
@@ -88,7 +88,7 @@ fn take_minor_version(
     record.settings.version_asked = None;
     record.status = Upgrading;
     let members = record.members.values_mut();
-    for member in members.filter(|m| m.desired == ClusterMemberRunIntent::Running) {
+    for member in members.filter(|m| m.desired == MemberDeletionIntent::Running) {
         member.order = Some(QueuedMemberOperation::Reboot);
         if member.status == InstanceStatus::Available {
             member.status = InstanceStatus::Upgrading;
@@ -155,7 +155,7 @@ fn take_member_changes(
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
     let due = cluster.members.iter().find(|(_, member)| {
-        member.desired == ClusterMemberRunIntent::Running
+        member.desired == MemberDeletionIntent::Running
             && !member.pending.is_empty()
             && is_settled(member.status)
             && (member.pending.apply_now || is_within_window(&member.maintenance_window, world.now))

@@ -9,7 +9,7 @@ use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, change};
 use crate::controller::snapshot::{open_reading, readers_of};
 use crate::decide::volume_copy_assignment::{
-    SnapshotOrRestoreDecision, SnapshotOrRestoreInputs, VolumeCopyReadStrategy, decide_reading,
+    SnapshotOrRestoreInputs, VolumeCopyAccessMode, VolumeCopyAttemptDecision, decide_reading,
     decide_transfer,
 };
 
@@ -34,10 +34,10 @@ pub(super) fn plan_restore(
     }
     let source = restore.source_cluster().map(|id| world.cluster_of(id));
     let way = match source {
-        None => Ok(VolumeCopyReadStrategy::BesideWriter),
+        None => Ok(VolumeCopyAccessMode::BesideWriter),
         Some(None) => Err(NO_SOURCE),
         Some(Some(source)) => match decide_reading(&source.record) {
-            VolumeCopyReadStrategy::NotYet => Err(NO_READING),
+            VolumeCopyAccessMode::NotYet => Err(NO_READING),
             way => Ok(way),
         },
     };
@@ -52,13 +52,13 @@ pub(super) fn plan_restore(
         now: world.now,
     });
     match decision {
-        SnapshotOrRestoreDecision::Wait => None,
-        SnapshotOrRestoreDecision::Over(why) => {
+        VolumeCopyAttemptDecision::Wait => None,
+        VolumeCopyAttemptDecision::Over(why) => {
             let attempt = restore.attempt.as_ref()?.failed(why.clone(), world.now);
             let record = with_attempt(cluster, restore, attempt);
             Some(change(world, stored, &record, &[], &why))
         }
-        SnapshotOrRestoreDecision::Fail(why) => {
+        VolumeCopyAttemptDecision::Fail(why) => {
             let mut record = cluster.clone();
             record.status = ClusterStatus::IncompatibleRestore;
             record.status_detail = Some(why.clone());
@@ -69,7 +69,7 @@ pub(super) fn plan_restore(
             )];
             Some(change(world, stored, &record, &events, &message))
         }
-        SnapshotOrRestoreDecision::Begin { node, number } => {
+        VolumeCopyAttemptDecision::Begin { node, number } => {
             let what = format!("cluster {}: restore, attempt {number} on {node}", stored.id);
             let attempt = VolumeCopyAttempt {
                 number,
@@ -94,7 +94,7 @@ fn begin(
     stored: &StoredRecord<Cluster>,
     restore: &ClusterRestore,
     mut attempt: VolumeCopyAttempt,
-    way: VolumeCopyReadStrategy,
+    way: VolumeCopyAccessMode,
 ) -> Option<Txn> {
     let mut txn = Txn::new();
     if let Some(source) = restore.source_cluster() {

@@ -13,7 +13,7 @@ use quorate_rds::model::{DesiredInstanceState, EventCategory};
 use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::change;
 use crate::decide::volume_copy_assignment::{
-    SnapshotOrRestoreDecision, SnapshotOrRestoreInputs, VolumeCopyReadStrategy, decide_reading,
+    SnapshotOrRestoreInputs, VolumeCopyAccessMode, VolumeCopyAttemptDecision, decide_reading,
     decide_transfer,
 };
 
@@ -43,16 +43,16 @@ pub(crate) fn plan_snapshot(
         asked_at: snapshot.created_at,
         nodes: &readers_of(world, cluster),
         alive: &world.roster.alive(),
-        waits_for: (way == VolumeCopyReadStrategy::NotYet).then_some(NO_READING),
+        waits_for: (way == VolumeCopyAccessMode::NotYet).then_some(NO_READING),
         now: world.now,
     });
     let mut next = snapshot.clone();
     match decision {
-        SnapshotOrRestoreDecision::Wait => None,
-        SnapshotOrRestoreDecision::Fail(why) => {
+        VolumeCopyAttemptDecision::Wait => None,
+        VolumeCopyAttemptDecision::Fail(why) => {
             Some(plan_failure(world, stored, Some(cluster), &why))
         }
-        SnapshotOrRestoreDecision::Over(why) => {
+        VolumeCopyAttemptDecision::Over(why) => {
             next.attempt = snapshot
                 .attempt
                 .as_ref()
@@ -61,7 +61,7 @@ pub(crate) fn plan_snapshot(
             let what = format!("snapshot {}: {why}", stored.id);
             Some(PlannedCatalogChange { txn, what })
         }
-        SnapshotOrRestoreDecision::Begin { node, number } => {
+        VolumeCopyAttemptDecision::Begin { node, number } => {
             let what = format!("snapshot {}: attempt {number} on {node}", stored.id);
             let (txn, reading_epoch) = open_reading(Txn::new(), cluster, way);
             next.attempt = Some(VolumeCopyAttempt {
@@ -85,9 +85,9 @@ pub(crate) fn plan_snapshot(
 pub(super) fn open_reading(
     txn: Txn,
     cluster: &StoredRecord<Cluster>,
-    way: VolumeCopyReadStrategy,
+    way: VolumeCopyAccessMode,
 ) -> (Txn, Option<Epoch>) {
-    if way != VolumeCopyReadStrategy::AtOwnEpoch {
+    if way != VolumeCopyAccessMode::AtOwnEpoch {
         return (txn.require(cluster), None);
     }
     let own = cluster.record.epoch.next();

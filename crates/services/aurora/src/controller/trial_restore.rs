@@ -10,9 +10,10 @@ use crate::controller::backup::{bases, is_wanted};
 use crate::controller::cluster::{PendingClusterEvent, add_event};
 use crate::controller::snapshot::readers_of;
 use crate::decide::trial_restore::{
-    TrialRestoreDecision, TrialRestoreInputs, TrialRestoreOutcome, apply_outcome, decide_trial,
+    TrialRestoreDecision, TrialRestoreOutcome, TrialRestoreScheduleInputs, apply_outcome,
+    decide_trial,
 };
-use crate::decide::volume_copy_assignment::{VolumeCopyReadStrategy, decide_reading};
+use crate::decide::volume_copy_assignment::{VolumeCopyAccessMode, decide_reading};
 
 /// The next change to a cluster's trial restores, if one is due.
 pub(super) fn plan_trial(
@@ -21,14 +22,14 @@ pub(super) fn plan_trial(
     backup: &StoredRecord<ClusterContinuousBackup>,
 ) -> Option<PlannedCatalogChange> {
     let cluster = &stored.record;
-    let decision = decide_trial(&TrialRestoreInputs {
+    let decision = decide_trial(&TrialRestoreScheduleInputs {
         backup: &backup.record,
         bases: &bases(world, &cluster.resource_id),
         created_at: cluster.created_at,
         every_ms: world.config.backup_trial_every_ms,
         is_backed_up: is_wanted(world, cluster),
         is_readable: cluster.status == ClusterStatus::Available
-            && decide_reading(cluster) == VolumeCopyReadStrategy::BesideWriter,
+            && decide_reading(cluster) == VolumeCopyAccessMode::BesideWriter,
         nodes: &readers_of(world, stored),
         writer: cluster.writer_member().and_then(|m| m.node.as_ref()),
         alive: &world.roster.alive(),

@@ -6,8 +6,8 @@ use quorate_rds::clusters::model::{
     Cluster, ClusterFailover, ClusterStatus, QueuedClusterOperation,
 };
 use quorate_rds::clusters::record_changes::set_state;
-use quorate_rds::model::{CopyLifecycleState, EventCategory};
-use quorate_rds::proxies::{PlannedFailoverOrReboot, ProxyDrainStatus};
+use quorate_rds::model::{EventCategory, InstanceMemberLifecycle};
+use quorate_rds::proxies::{ProxyDrainCause, ProxyDrainStatus};
 
 use crate::controller::AuroraPlanningSnapshot;
 use crate::controller::cluster::{PendingClusterEvent, change};
@@ -96,7 +96,7 @@ fn interruption(
     world: &AuroraPlanningSnapshot,
     cluster: &Cluster,
     decision: &WriterDecision,
-) -> Option<PlannedFailoverOrReboot> {
+) -> Option<ProxyDrainCause> {
     let successor = match decision {
         WriterDecision::Promote { to, .. } => cluster.members.get(to),
         WriterDecision::PlaceAnew { .. } => None,
@@ -106,7 +106,7 @@ fn interruption(
         && world.roster.is_alive(writer(cluster)?.1)
         && !writer_gave_up(world, cluster);
     is_well.then(|| {
-        PlannedFailoverOrReboot::of_members(
+        ProxyDrainCause::of_members(
             cluster,
             cluster.writer_member().into_iter().chain(successor),
         )
@@ -165,8 +165,8 @@ fn next_epoch(
     }
     for (id, member) in &mut record.members {
         let is_concerned = id == writer || cluster.is_writer(id);
-        if is_concerned && member.state == CopyLifecycleState::Running {
-            set_state(member, CopyLifecycleState::Building, world.now);
+        if is_concerned && member.state == InstanceMemberLifecycle::Running {
+            set_state(member, InstanceMemberLifecycle::Building, world.now);
         }
     }
     record

@@ -9,7 +9,7 @@ use quorate_rds::clusters::model::{
     AutoPauseState, Cluster, ClusterMember, ClusterStatus, ServerlessScaling,
 };
 use quorate_rds::clusters::record_changes;
-use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, InstanceStatus};
+use quorate_rds::model::{DesiredInstanceState, InstanceMemberLifecycle, InstanceStatus};
 
 /// The minimum time that a resumed member stays awake. Its last idleness report may predate the connection that resumed it.
 const AWAKE_MS_MIN: u64 = 2_000;
@@ -74,7 +74,7 @@ fn end_resuming(facts: &AutoPauseInputs<'_>) -> Option<Cluster> {
     let cluster = facts.cluster;
     let (name, _) = cluster.members.iter().find(|(_, member)| {
         let can_come = cluster.desired == DesiredInstanceState::Running
-            && member.state != CopyLifecycleState::Failed
+            && member.state != InstanceMemberLifecycle::Failed
             && member
                 .node
                 .as_ref()

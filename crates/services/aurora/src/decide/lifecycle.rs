@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
-use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterMemberRunIntent, ClusterStatus};
-use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, EventCategory, InstanceStatus};
+use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterStatus, MemberDeletionIntent};
+use quorate_rds::model::{
+    DesiredInstanceState, EventCategory, InstanceMemberLifecycle, InstanceStatus,
+};
 
 /// A status transition and its event.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,7 +41,7 @@ pub fn credentials_in_force(cluster: &Cluster) -> bool {
 pub fn all_stopped(cluster: &Cluster, alive: &BTreeSet<NodeId>) -> bool {
     cluster.members.values().all(|member| {
         let away = |node: &NodeId| !alive.contains(node);
-        member.state == CopyLifecycleState::Stopped || member.node.as_ref().is_none_or(away)
+        member.state == InstanceMemberLifecycle::Stopped || member.node.as_ref().is_none_or(away)
     })
 }
 
@@ -58,7 +60,7 @@ fn has_restarted(cluster: &Cluster) -> bool {
 
 fn has_failed_writer(cluster: &Cluster) -> bool {
     let writer = cluster.writer_member();
-    writer.is_some_and(|writer| writer.state == CopyLifecycleState::Failed)
+    writer.is_some_and(|writer| writer.state == InstanceMemberLifecycle::Failed)
 }
 
 /// Decides the cluster's next status, if it changes. `placed` says whether its volume has been placed on nodes.
@@ -149,11 +151,11 @@ pub fn decide_member_status(
     id: &str,
     member: &ClusterMember,
 ) -> Option<StatusTransition<InstanceStatus>> {
-    if member.desired == ClusterMemberRunIntent::Deleted {
+    if member.desired == MemberDeletionIntent::Deleted {
         return None;
     }
     let runs = cluster.runs(member) && (!cluster.is_writer(id) || cluster.is_serving());
-    let failed = member.state == CopyLifecycleState::Failed;
+    let failed = member.state == InstanceMemberLifecycle::Failed;
     let settled = runs && member.order.is_none();
     let available = InstanceStatus::Available;
     match member.status {
@@ -255,7 +257,7 @@ mod tests {
         ] {
             let mut cluster = cluster(1);
             (cluster.status, cluster.serving, cluster.credentials_applied) = (status, None, None);
-            cluster.members.get_mut("m1").unwrap().state = CopyLifecycleState::Failed;
+            cluster.members.get_mut("m1").unwrap().state = InstanceMemberLifecycle::Failed;
             assert_eq!(next(&cluster), Some(ClusterStatus::Available), "{status}");
         }
     }
@@ -337,7 +339,7 @@ mod tests {
         cluster.desired = DesiredInstanceState::Stopped;
         cluster.status = ClusterStatus::Stopping;
         assert_eq!(next(&cluster), None);
-        cluster.members.get_mut("m1").unwrap().state = CopyLifecycleState::Stopped;
+        cluster.members.get_mut("m1").unwrap().state = InstanceMemberLifecycle::Stopped;
         assert_eq!(next(&cluster), None);
         let without_m2 = decide_cluster_status(&cluster, &alive("ac"), true);
         assert_eq!(without_m2.unwrap().to, ClusterStatus::Stopped);
@@ -384,13 +386,13 @@ mod tests {
     #[test]
     fn a_member_that_cannot_run_says_so_and_comes_back() {
         let mut cluster = cluster(1);
-        cluster.members.get_mut("m1").unwrap().state = CopyLifecycleState::Failed;
+        cluster.members.get_mut("m1").unwrap().state = InstanceMemberLifecycle::Failed;
         cluster.status_detail = Some(String::from("m1: out of memory"));
         let next = decide_member_status(&cluster, "m1", &cluster.members["m1"]).unwrap();
         assert_eq!(next.to, InstanceStatus::Failed);
         assert!(next.message.unwrap().ends_with("up: out of memory"));
         let m1 = cluster.members.get_mut("m1").unwrap();
-        m1.state = CopyLifecycleState::Running;
+        m1.state = InstanceMemberLifecycle::Running;
         m1.status = InstanceStatus::Failed;
         assert_eq!(next_of(&cluster, "m1"), Some(InstanceStatus::Available));
     }

@@ -3,8 +3,8 @@
 //! They are functions of catalog records and observed state. Must not know clocks, catalogs or sessions.
 
 pub mod auto_pause;
-pub mod checkpoint;
 pub mod clone_placement;
+pub mod early_engine_checkpoint;
 pub mod lifecycle;
 pub mod member;
 pub mod quorum;

@@ -27,7 +27,7 @@ pub const MISSES_MAX: u32 = 4;
 
 /// The inputs for scheduling a cluster's trial restores.
 #[derive(Debug, Clone)]
-pub struct TrialRestoreInputs<'a> {
+pub struct TrialRestoreScheduleInputs<'a> {
     /// The cluster's backup.
     pub backup: &'a ClusterContinuousBackup,
     /// The backup's base snapshots.
@@ -70,7 +70,7 @@ pub enum TrialRestoreDecision {
 
 /// Decides whether to begin, cancel or abandon a trial restore.
 #[must_use]
-pub fn decide_trial(facts: &TrialRestoreInputs<'_>) -> TrialRestoreDecision {
+pub fn decide_trial(facts: &TrialRestoreScheduleInputs<'_>) -> TrialRestoreDecision {
     let trials = &facts.backup.trials;
     let is_wanted = facts.is_backed_up && facts.every_ms > 0;
     if let Some(ClusterTrialRestore { node, began, .. }) = &trials.running {
@@ -100,7 +100,7 @@ pub fn decide_trial(facts: &TrialRestoreInputs<'_>) -> TrialRestoreDecision {
 
 /// Chooses a trial restore's node, avoiding the writer's. Rotates after each trial that did not pass, as the cause may be local to
 /// a node.
-fn choose_node(facts: &TrialRestoreInputs<'_>) -> Option<NodeId> {
+fn choose_node(facts: &TrialRestoreScheduleInputs<'_>) -> Option<NodeId> {
     let alive = facts.nodes.iter().filter(|n| facts.alive.contains(*n));
     let (writer, others): (Vec<_>, Vec<_>) = alive.partition(|n| Some(*n) == facts.writer);
     let able = if others.is_empty() { writer } else { others };
@@ -109,7 +109,7 @@ fn choose_node(facts: &TrialRestoreInputs<'_>) -> Option<NodeId> {
 }
 
 /// The base snapshot that a restore to the current time would use.
-fn choose_base(facts: &TrialRestoreInputs<'_>) -> Option<String> {
+fn choose_base(facts: &TrialRestoreScheduleInputs<'_>) -> Option<String> {
     let chain = facts.backup.open_chain()?;
     let usable =
         |base: &&BaseBackup<Lsn>| base.place >= chain.after() && is_trusted(facts.backup, base);
@@ -151,7 +151,7 @@ pub fn decide_log(backup: &ClusterContinuousBackup, base: Lsn, to: Lsn) -> Trial
 
 /// The pages that a trial restore found equal to the live volume's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct VerifiedPages {
+pub struct TrialRestorePageCoverage {
     /// The LSN at which the restored pages were compared with the volume's.
     pub lsn: Lsn,
     /// The number of compared pages, excluding all-zero pages.
@@ -166,7 +166,7 @@ pub struct VerifiedPages {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialRestoreOutcome {
     /// The restored pages equal the live volume's.
-    Passed(VerifiedPages),
+    Passed(TrialRestorePageCoverage),
     /// The trial restore failed: an archive object is missing or damaged, or the restored pages differ from the live volume's.
     Failed(String),
     /// The trial restore could not finish, which says nothing about the backup.
@@ -237,7 +237,11 @@ pub fn apply_outcome(
     })
 }
 
-fn pass_message(trial: &ClusterTrialRestore, compared: &VerifiedPages, took_ms: u64) -> String {
+fn pass_message(
+    trial: &ClusterTrialRestore,
+    compared: &TrialRestorePageCoverage,
+    took_ms: u64,
+) -> String {
     let pages = match compared.percent {
         None => format!("all {} pages", compared.pages),
         Some(0) => format!("{} pages, less than 1% of the volume,", compared.pages),

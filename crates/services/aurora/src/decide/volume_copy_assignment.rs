@@ -35,7 +35,7 @@ pub struct SnapshotOrRestoreInputs<'a> {
 
 /// The controller's next step for a snapshot or restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SnapshotOrRestoreDecision {
+pub enum VolumeCopyAttemptDecision {
     /// An attempt at the snapshot or restore is running, or it must wait before the next attempt.
     Wait,
     /// The current attempt at the snapshot or restore has ended, for this reason.
@@ -53,41 +53,41 @@ pub enum SnapshotOrRestoreDecision {
 
 /// Decides the next step of a snapshot or restore: wait, start or end an attempt, or fail.
 #[must_use]
-pub fn decide_transfer(facts: &SnapshotOrRestoreInputs<'_>) -> SnapshotOrRestoreDecision {
+pub fn decide_transfer(facts: &SnapshotOrRestoreInputs<'_>) -> VolumeCopyAttemptDecision {
     if let Some(attempt) = facts.attempt.filter(|attempt| attempt.is_open()) {
         if facts.alive.contains(&attempt.node) {
-            return SnapshotOrRestoreDecision::Wait;
+            return VolumeCopyAttemptDecision::Wait;
         }
-        return SnapshotOrRestoreDecision::Over(format!("node {} does not answer", attempt.node));
+        return VolumeCopyAttemptDecision::Over(format!("node {} does not answer", attempt.node));
     }
     let attempts = facts.attempt.map_or(0, |attempt| attempt.number);
     let failure = facts.attempt.and_then(|attempt| attempt.failure.clone());
     if attempts >= ATTEMPTS_MAX {
-        return SnapshotOrRestoreDecision::Fail(failure.unwrap_or_default());
+        return VolumeCopyAttemptDecision::Fail(failure.unwrap_or_default());
     }
     let since = facts.attempt.map_or(facts.asked_at, |a| a.since);
     let waited_ms = facts.now.millis_since(since);
     if waited_ms < RETRY_AFTER_MS * u64::from(attempts) {
-        return SnapshotOrRestoreDecision::Wait;
+        return VolumeCopyAttemptDecision::Wait;
     }
     let alive = facts.nodes.iter().filter(|n| facts.alive.contains(*n));
     let alive: Vec<&NodeId> = alive.collect();
     // Rotate through the nodes: the cause of a failure may be local to one.
     let turn = (attempts as usize).checked_rem(alive.len());
     match (facts.waits_for, turn) {
-        (None, Some(turn)) => SnapshotOrRestoreDecision::Begin {
+        (None, Some(turn)) => VolumeCopyAttemptDecision::Begin {
             node: alive[turn].clone(),
             number: attempts + 1,
         },
-        _ if waited_ms <= READY_WAIT_MS => SnapshotOrRestoreDecision::Wait,
-        (Some(why), _) => SnapshotOrRestoreDecision::Fail(why.to_owned()),
-        (None, None) => SnapshotOrRestoreDecision::Fail(String::from("no suitable node answers")),
+        _ if waited_ms <= READY_WAIT_MS => VolumeCopyAttemptDecision::Wait,
+        (Some(why), _) => VolumeCopyAttemptDecision::Fail(why.to_owned()),
+        (None, None) => VolumeCopyAttemptDecision::Fail(String::from("no suitable node answers")),
     }
 }
 
 /// How a snapshot or restore can read a cluster's volume with all acknowledged writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum VolumeCopyReadStrategy {
+pub enum VolumeCopyAccessMode {
     /// The snapshot or restore reads the volume while its writer runs. The writer tells the segments up to which LSN the log is
     /// complete.
     BesideWriter,
@@ -99,16 +99,16 @@ pub enum VolumeCopyReadStrategy {
 
 /// Decides how a cluster's volume can be read.
 #[must_use]
-pub fn decide_reading(cluster: &Cluster) -> VolumeCopyReadStrategy {
+pub fn decide_reading(cluster: &Cluster) -> VolumeCopyAccessMode {
     if cluster.is_serving() && cluster.failover.is_none() {
-        VolumeCopyReadStrategy::BesideWriter
+        VolumeCopyAccessMode::BesideWriter
     } else if cluster.members.is_empty()
         || cluster.status == ClusterStatus::Stopped
         || cluster.asleep_since().is_some()
     {
-        VolumeCopyReadStrategy::AtOwnEpoch
+        VolumeCopyAccessMode::AtOwnEpoch
     } else {
-        VolumeCopyReadStrategy::NotYet
+        VolumeCopyAccessMode::NotYet
     }
 }
 
@@ -136,7 +136,7 @@ mod tests {
         attempt: Option<&VolumeCopyAttempt>,
         alive: &str,
         later_ms: u64,
-    ) -> SnapshotOrRestoreDecision {
+    ) -> VolumeCopyAttemptDecision {
         decide_waiting(attempt, alive, later_ms, None)
     }
 
@@ -145,7 +145,7 @@ mod tests {
         alive: &str,
         later_ms: u64,
         waits_for: Option<&'static str>,
-    ) -> SnapshotOrRestoreDecision {
+    ) -> VolumeCopyAttemptDecision {
         decide_transfer(&SnapshotOrRestoreInputs {
             attempt,
             asked_at: NOW,
@@ -156,16 +156,16 @@ mod tests {
         })
     }
 
-    fn begin(number: u32, letter: char) -> SnapshotOrRestoreDecision {
+    fn begin(number: u32, letter: char) -> VolumeCopyAttemptDecision {
         let node = node(letter);
-        SnapshotOrRestoreDecision::Begin { node, number }
+        VolumeCopyAttemptDecision::Begin { node, number }
     }
 
     #[test]
     fn the_best_node_that_answers_begins() {
         assert_eq!(decide(None, "abc", 0), begin(1, 'c'));
         assert_eq!(decide(None, "ab", 0), begin(1, 'a'));
-        assert_eq!(decide(None, "", 0), SnapshotOrRestoreDecision::Wait);
+        assert_eq!(decide(None, "", 0), VolumeCopyAttemptDecision::Wait);
     }
 
     #[test]
@@ -173,11 +173,11 @@ mod tests {
         let open = attempt(1, 'c', None);
         assert_eq!(
             decide(Some(&open), "abc", 9_999_999),
-            SnapshotOrRestoreDecision::Wait
+            VolumeCopyAttemptDecision::Wait
         );
         let lost = decide(Some(&open), "ab", 0);
         assert!(
-            matches!(lost, SnapshotOrRestoreDecision::Over(_)),
+            matches!(lost, VolumeCopyAttemptDecision::Over(_)),
             "{lost:?}"
         );
     }
@@ -187,7 +187,7 @@ mod tests {
         let failed = attempt(1, 'c', Some("no room"));
         assert_eq!(
             decide(Some(&failed), "abc", 999),
-            SnapshotOrRestoreDecision::Wait
+            VolumeCopyAttemptDecision::Wait
         );
         assert_eq!(decide(Some(&failed), "abc", 1_000), begin(2, 'a'));
         assert_eq!(decide(Some(&failed), "c", 1_000), begin(2, 'c'));
@@ -196,10 +196,10 @@ mod tests {
     #[test]
     fn attempts_and_waiting_end_with_a_reason() {
         let last = attempt(ATTEMPTS_MAX, 'c', Some("no room"));
-        let fail = |why: &str| SnapshotOrRestoreDecision::Fail(why.to_owned());
+        let fail = |why: &str| VolumeCopyAttemptDecision::Fail(why.to_owned());
         assert_eq!(decide(Some(&last), "abc", 60_000), fail("no room"));
         let waiting = |ms| decide_waiting(None, "abc", ms, Some("no writer"));
-        assert_eq!(waiting(READY_WAIT_MS), SnapshotOrRestoreDecision::Wait);
+        assert_eq!(waiting(READY_WAIT_MS), VolumeCopyAttemptDecision::Wait);
         assert_eq!(waiting(READY_WAIT_MS + 1), fail("no writer"));
     }
 
@@ -215,16 +215,13 @@ mod tests {
     #[test]
     fn a_volume_is_read_beside_its_writer_or_by_whoever_opens_it() {
         let mut cluster = cluster(1);
-        assert_eq!(
-            decide_reading(&cluster),
-            VolumeCopyReadStrategy::BesideWriter
-        );
+        assert_eq!(decide_reading(&cluster), VolumeCopyAccessMode::BesideWriter);
         cluster.serving = Some(Epoch(2));
-        assert_eq!(decide_reading(&cluster), VolumeCopyReadStrategy::NotYet);
+        assert_eq!(decide_reading(&cluster), VolumeCopyAccessMode::NotYet);
         cluster.status = ClusterStatus::Stopped;
-        assert_eq!(decide_reading(&cluster), VolumeCopyReadStrategy::AtOwnEpoch);
+        assert_eq!(decide_reading(&cluster), VolumeCopyAccessMode::AtOwnEpoch);
         cluster.status = ClusterStatus::Available;
         cluster.members.clear();
-        assert_eq!(decide_reading(&cluster), VolumeCopyReadStrategy::AtOwnEpoch);
+        assert_eq!(decide_reading(&cluster), VolumeCopyAccessMode::AtOwnEpoch);
     }
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
 use quorate_rds::clusters::model::{
-    AutoPauseState, Cluster, ClusterMember, ClusterMemberRunIntent, QueuedClusterOperation,
+    AutoPauseState, Cluster, ClusterMember, MemberDeletionIntent, QueuedClusterOperation,
 };
 use quorate_rds::model::DesiredInstanceState;
 
@@ -97,17 +97,17 @@ pub fn decide_writer(facts: &WriterChoiceInputs<'_>) -> WriterDecision {
     if !facts.alive.contains(node) {
         return match best_reader(facts, None) {
             Some((to, _)) => promote(to, SILENT),
-            None if writer.desired == ClusterMemberRunIntent::Deleted => WriterDecision::Stay,
+            None if writer.desired == MemberDeletionIntent::Deleted => WriterDecision::Stay,
             None => WriterDecision::PlaceAnew { reason: SILENT },
         };
     }
-    if facts.writer_gave_up && writer.desired == ClusterMemberRunIntent::Running {
+    if facts.writer_gave_up && writer.desired == MemberDeletionIntent::Running {
         return match running {
             Some((to, _)) => promote(to, GAVE_UP),
             None => WriterDecision::Remount { reason: GAVE_UP },
         };
     }
-    if writer.desired == ClusterMemberRunIntent::Deleted {
+    if writer.desired == MemberDeletionIntent::Deleted {
         return match best_reader(facts, None) {
             Some((to, _)) => promote(to, DELETED),
             None => WriterDecision::Stay,
@@ -182,7 +182,7 @@ fn stays(facts: &WriterChoiceInputs<'_>, member: &ClusterMember) -> bool {
 
 fn can_be_writer(facts: &WriterChoiceInputs<'_>, member: &ClusterMember) -> bool {
     let alive = |node: &NodeId| facts.alive.contains(node);
-    member.desired == ClusterMemberRunIntent::Running && member.node.as_ref().is_some_and(alive)
+    member.desired == MemberDeletionIntent::Running && member.node.as_ref().is_some_and(alive)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::framework::{ApiCallError, TrackedParameter, require};
+use quorate_wire::framework::{ApiHandlerError, TrackedParameter, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -27,7 +27,7 @@ fn check_bounds(
     kind: DimensionKind,
     min: Option<u32>,
     max: Option<u32>,
-) -> Result<(), ApiCallError> {
+) -> Result<(), ApiHandlerError> {
     let allowed = kind.bounds();
     require(min.zip(max).is_none_or(|(min, max)| min <= max), || {
         "Maximum capacity cannot be less than minimum capacity".into()
@@ -44,7 +44,7 @@ fn check_bounds(
     )
 }
 
-fn check_steps(policy: &StepScalingConfig) -> Result<(), ApiCallError> {
+fn check_steps(policy: &StepScalingConfig) -> Result<(), ApiHandlerError> {
     let mut intervals =
         Vec::from_iter(policy.step_adjustments.iter().map(StepAdjustment::interval));
     intervals.sort_by(|a, b| a.0.total_cmp(&b.0));
@@ -66,7 +66,7 @@ fn check_steps(policy: &StepScalingConfig) -> Result<(), ApiCallError> {
 }
 
 impl AutoScalingApiRequest<'_> {
-    pub(super) async fn register(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn register(&self) -> Result<Value, ApiHandlerError> {
         let of = self.scalable()?;
         let min = self.input.min_capacity.parse()?;
         let max = self.input.max_capacity.parse()?;
@@ -75,13 +75,13 @@ impl AutoScalingApiRequest<'_> {
         let mut target = match (stored, min, max) {
             (Some(stored), ..) => stored.record.clone(),
             _ if all.len() >= TARGETS_MAX => {
-                return Err(ApiCallError::Quota(format!(
+                return Err(ApiHandlerError::Quota(format!(
                     "A region has at most {TARGETS_MAX} scalable targets."
                 )));
             }
             (None, Some(min), Some(max)) => ScalableTarget::new(of, min, max),
             _ => {
-                return Err(ApiCallError::Invalid(
+                return Err(ApiHandlerError::Invalid(
                     "Minimum and maximum capacity must be specified for a new scalable target"
                         .into(),
                 ));
@@ -105,7 +105,7 @@ impl AutoScalingApiRequest<'_> {
         Ok(json!({ "ScalableTargetARN": self.region.target_arn(&target) }))
     }
 
-    pub(super) async fn deregister(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn deregister(&self) -> Result<Value, ApiHandlerError> {
         self.region
             .catalog
             .commit(Txn::new().remove(&self.target().await?))
@@ -113,7 +113,7 @@ impl AutoScalingApiRequest<'_> {
         Ok(json!({}))
     }
 
-    pub(super) async fn put_policy(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn put_policy(&self) -> Result<Value, ApiHandlerError> {
         let name = self.name(&self.input.policy_name)?;
         let stored = self.target().await?;
         let mut target = stored.record.clone();
@@ -129,7 +129,7 @@ impl AutoScalingApiRequest<'_> {
                 .retain(|_, other| matches!(other.rule, PolicyConfiguration::Steps(_)));
         }
         if target.policies.len() >= POLICIES_MAX {
-            return Err(ApiCallError::Quota(format!(
+            return Err(ApiHandlerError::Quota(format!(
                 "A target has at most {POLICIES_MAX} policies."
             )));
         }
@@ -140,7 +140,7 @@ impl AutoScalingApiRequest<'_> {
         Ok(json!({ "PolicyARN": self.region.policy_arn(&target, &name), "Alarms": [] }))
     }
 
-    async fn rule(&self, target: &ScalableTarget) -> Result<PolicyConfiguration, ApiCallError> {
+    async fn rule(&self, target: &ScalableTarget) -> Result<PolicyConfiguration, ApiHandlerError> {
         let tracking = &self.input.target_tracking_scaling_policy_configuration;
         let implied = if tracking.get().is_none() {
             "StepScaling"
@@ -171,18 +171,18 @@ impl AutoScalingApiRequest<'_> {
                 minutes(self.region, target, &policy, 1).await?;
                 Ok(PolicyConfiguration::Tracking(policy))
             }
-            _ => Err(ApiCallError::Invalid(
+            _ => Err(ApiHandlerError::Invalid(
                 "PolicyType must be TargetTrackingScaling or StepScaling.".into(),
             )),
         }
     }
 
-    pub(super) async fn delete_policy(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn delete_policy(&self) -> Result<Value, ApiHandlerError> {
         let name = self.name(&self.input.policy_name)?;
         let stored = self.target().await?;
         let mut target = stored.record.clone();
         target.policies.remove(&name).ok_or_else(|| {
-            ApiCallError::coded(
+            ApiHandlerError::coded(
                 NO_OBJECT,
                 format!("No scaling policy found with the name {name}"),
             )
@@ -191,7 +191,7 @@ impl AutoScalingApiRequest<'_> {
     }
 
     /// Creates or updates a scheduled action. As at AWS, an update keeps omitted parameters, except the start and end times.
-    pub(super) async fn put_schedule(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn put_schedule(&self) -> Result<Value, ApiHandlerError> {
         let name = self.name(&self.input.scheduled_action_name)?;
         let stored = self.target().await?;
         let now = UnixMillis::now();
@@ -231,12 +231,12 @@ impl AutoScalingApiRequest<'_> {
         self.write(Some(&stored), &target).await
     }
 
-    pub(super) async fn delete_schedule(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn delete_schedule(&self) -> Result<Value, ApiHandlerError> {
         let name = self.name(&self.input.scheduled_action_name)?;
         let stored = self.target().await?;
         let mut target = stored.record.clone();
         target.schedules.remove(&name).ok_or_else(|| {
-            ApiCallError::coded(
+            ApiHandlerError::coded(
                 NO_OBJECT,
                 format!("No scheduled action found with the name {name}"),
             )
@@ -245,7 +245,7 @@ impl AutoScalingApiRequest<'_> {
     }
 
     /// Adds `Tags` and removes `TagKeys`.
-    pub(super) async fn change_tags(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn change_tags(&self) -> Result<Value, ApiHandlerError> {
         let stored = self.tagged().await?;
         let mut target = stored.record.clone();
         target.tags = self.tag_change()?.apply(&target.tags)?;

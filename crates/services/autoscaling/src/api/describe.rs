@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position, date};
+use quorate_wire::framework::{ApiHandlerError, TokenPageRequest, by_position, date};
 use serde_json::{Value, json};
 
 use crate::api::request_context::AutoScalingApiRequest;
@@ -14,7 +14,7 @@ use crate::model::{
 const PAGE_ITEMS_MAX: i64 = 50;
 
 impl AutoScalingApiRequest<'_> {
-    pub(super) async fn describe_targets(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn describe_targets(&self) -> Result<Value, ApiHandlerError> {
         let shape = |target: &ScalableTarget| {
             let suspended = BTreeMap::from(
                 [
@@ -36,7 +36,7 @@ impl AutoScalingApiRequest<'_> {
         )
     }
 
-    pub(super) async fn describe_policies(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn describe_policies(&self) -> Result<Value, ApiHandlerError> {
         let shape = |target: &ScalableTarget, (name, policy): (&String, &ScalingPolicy)| {
             let (kind, configuration) = match &policy.rule {
                 PolicyConfiguration::Tracking(policy) => ("TargetTrackingScaling", json!(policy)),
@@ -61,7 +61,7 @@ impl AutoScalingApiRequest<'_> {
         )
     }
 
-    pub(super) async fn describe_schedules(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn describe_schedules(&self) -> Result<Value, ApiHandlerError> {
         let shape = |target: &ScalableTarget, (name, schedule): (&String, &ScheduledAction)| {
             json!({
                 "ScheduledActionName": name, "ScheduledActionARN": self.region.schedule_arn(target, name),
@@ -89,7 +89,7 @@ impl AutoScalingApiRequest<'_> {
         )
     }
 
-    pub(super) async fn describe_activities(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn describe_activities(&self) -> Result<Value, ApiHandlerError> {
         let shape = |target: &ScalableTarget, activity: &ScalingActivity| {
             json!({
                 "ActivityId": activity.id, "Description": format!("Setting {} to {}.", target.of.kind.words(), activity.to),
@@ -117,7 +117,7 @@ impl AutoScalingApiRequest<'_> {
         &self,
         (chosen, field): (&[String], &str),
         shapes: impl Fn(&ScalableTarget) -> Vec<Value>,
-    ) -> Result<Vec<Value>, ApiCallError> {
+    ) -> Result<Vec<Value>, ApiHandlerError> {
         self.input.service_namespace.required()?;
         let mut items = Vec::new();
         for stored in self.region.catalog.list::<ScalableTarget>().await? {
@@ -140,7 +140,7 @@ impl AutoScalingApiRequest<'_> {
         Ok(items)
     }
 
-    fn page(&self, list: &str, items: Vec<Value>) -> Result<Value, ApiCallError> {
+    fn page(&self, list: &str, items: Vec<Value>) -> Result<Value, ApiHandlerError> {
         let size = self
             .input
             .max_results

@@ -3,16 +3,16 @@
 
 use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::call_permissions::{OwnerDataToFetch, condition_keys};
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use quorate_wire::model::OperationEnum;
 
 use crate::api::model::Op;
 use crate::api::request_context::AutoScalingApiRequest;
-use crate::dimension::{DimensionKind, ScalableResourceCapacity};
+use crate::dimension::{DimensionKind, ScalableResourceDimension};
 use crate::model::ScalableTarget;
 
 impl AutoScalingApiRequest<'_> {
-    pub(super) fn needs(&self, operation: Op) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let region = self.region;
         let action = format!("application-autoscaling:{}", operation.name());
         let view = region.catalog.view();
@@ -57,7 +57,7 @@ impl AutoScalingApiRequest<'_> {
         let need = need
             .key(
                 condition_keys::autoscaling::ServiceNamespace,
-                of.as_ref().map(ScalableResourceCapacity::namespace),
+                of.as_ref().map(ScalableResourceDimension::namespace),
             )
             .key(
                 condition_keys::autoscaling::ScalableDimension,
@@ -80,7 +80,7 @@ impl AutoScalingApiRequest<'_> {
         )
     }
 
-    fn by_hand(&self, of: &ScalableResourceCapacity) -> RequiredPermission {
+    fn by_hand(&self, of: &ScalableResourceDimension) -> RequiredPermission {
         let small = of.name().to_ascii_lowercase();
         let (action, resource) = match of.kind {
             DimensionKind::Reads | DimensionKind::Writes => {

@@ -8,12 +8,14 @@ use http::{HeaderMap, Response};
 use quorate_wire::call_permissions::{AllowedResources, target_operation};
 use quorate_wire::framework::FrameworkServiceSpec;
 use quorate_wire::framework::{
-    ApiCallError, OperationOutput, ParsedOperationCall, ServiceProtocol, require,
+    ApiHandlerError, OperationOutput, ParsedOperationCall, ServiceProtocol, require,
 };
 use serde_json::{Value, json};
 
 use quorate_control::{Txn, retry};
-use quorate_wire::call_permissions::{AuditedOperation, PermissionsFuture, RequiredContextLevel};
+use quorate_wire::call_permissions::{
+    AuditedOperation, RequiredContextLevel, RequiredPermissionsFuture,
+};
 use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::in_process_client::{at, text, texts};
 use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService};
@@ -21,7 +23,7 @@ use quorate_wire::service::{ApiResponseFuture, AuthenticatedApiCall, AwsService}
 use crate::api::model::Op;
 use crate::api::request_context::AutoScalingApiRequest;
 use crate::api::service::AutoScalingService;
-use crate::dimension::ScalableResourceCapacity;
+use crate::dimension::ScalableResourceDimension;
 use crate::model::{PolicyConfiguration, ScalableTarget};
 use crate::region::AutoScalingRegionContext;
 
@@ -50,7 +52,7 @@ impl DynamoDbWithReplicaScaling {
         &self,
         call: &AuthenticatedApiCall,
         updates: bool,
-    ) -> Result<Value, ApiCallError> {
+    ) -> Result<Value, ApiHandlerError> {
         let own = AutoScalingRegionContext::among(&self.regions, call.region.as_str())?;
         let body = Value::from(ServiceProtocol::Json.decode(call)?.1);
         let table = own
@@ -67,7 +69,7 @@ impl DynamoDbWithReplicaScaling {
             ));
         }
         if replicas.len() == 1 {
-            return Err(ApiCallError::NotFound(format!(
+            return Err(ApiHandlerError::NotFound(format!(
                 "Global table with name: '{name}' does not exist."
             )));
         }
@@ -113,10 +115,10 @@ async fn settings(
     table: &str,
     index: Option<&str>,
     side: &str,
-) -> Result<Value, ApiCallError> {
+) -> Result<Value, ApiHandlerError> {
     let Some(stored) = region
         .catalog
-        .read::<ScalableTarget>(&ScalableResourceCapacity::of_table(table, index, side)?.id())
+        .read::<ScalableTarget>(&ScalableResourceDimension::of_table(table, index, side)?.id())
         .await?
     else {
         return Ok(json!({ "AutoScalingDisabled": true, "ScalingPolicies": [] }));
@@ -143,7 +145,7 @@ async fn update_replica(
     region: &AutoScalingRegionContext,
     table: &str,
     body: &Value,
-) -> Result<(), ApiCallError> {
+) -> Result<(), ApiHandlerError> {
     let mut requested = vec![(
         None,
         "Write",
@@ -178,7 +180,7 @@ async fn update_replica(
         update(
             call,
             region,
-            &ScalableResourceCapacity::of_table(table, index.as_deref(), side)?,
+            &ScalableResourceDimension::of_table(table, index.as_deref(), side)?,
             wanted,
         )
         .await?;
@@ -189,9 +191,9 @@ async fn update_replica(
 async fn update(
     call: &AuthenticatedApiCall,
     region: &AutoScalingRegionContext,
-    of: &ScalableResourceCapacity,
+    of: &ScalableResourceDimension,
     wanted: &Value,
-) -> Result<(), ApiCallError> {
+) -> Result<(), ApiHandlerError> {
     if wanted["AutoScalingDisabled"] == true {
         region
             .catalog
@@ -246,7 +248,7 @@ impl AwsService for DynamoDbWithReplicaScaling {
         &'a self,
         call: &'a AuthenticatedApiCall,
         depth: RequiredContextLevel,
-    ) -> PermissionsFuture<'a> {
+    ) -> RequiredPermissionsFuture<'a> {
         self.dynamodb.needs(call, depth)
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use http::StatusCode;
 use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol,
 };
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ impl AutoScalingService {
     fn read<'a>(
         &'a self,
         parsed: &'a ParsedOperationCall<'a, Self>,
-    ) -> Result<AutoScalingApiRequest<'a>, ApiCallError> {
+    ) -> Result<AutoScalingApiRequest<'a>, ApiHandlerError> {
         Ok(AutoScalingApiRequest {
             region: AutoScalingRegionContext::among(&self.regions, parsed.call.region.as_str())?,
             input: &parsed.input,
@@ -49,7 +49,7 @@ impl AutoScalingService {
 async fn dispatch(
     operation: Op,
     request: AutoScalingApiRequest<'_>,
-) -> Result<Value, ApiCallError> {
+) -> Result<Value, ApiHandlerError> {
     match operation {
         Op::RegisterScalableTarget => request.register().await,
         Op::DeregisterScalableTarget => request.deregister().await,
@@ -104,14 +104,14 @@ impl FrameworkServiceSpec for AutoScalingService {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         self.read(parsed)?.needs(parsed.operation)
     }
 
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         retry(|| async { dispatch(parsed.operation, self.read(parsed)?).await })
             .await
             .map(OperationOutput::Json)

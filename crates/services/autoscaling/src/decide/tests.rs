@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::dimension::ScalableResourceCapacity;
+use crate::dimension::ScalableResourceDimension;
 use crate::model::{CapacityBounds, ScalingPolicy, ScheduledAction};
 
 const FOUR: ObservedCapacityState = ObservedCapacityState {
@@ -22,7 +22,7 @@ fn half() -> TargetTrackingConfig {
 
 fn readers() -> ScalableTarget {
     let of =
-        ScalableResourceCapacity::new("rds", "cluster:c", "rds:cluster:ReadReplicaCount").unwrap();
+        ScalableResourceDimension::new("rds", "cluster:c", "rds:cluster:ReadReplicaCount").unwrap();
     let policy = |name: &str| {
         (
             name.to_owned(),

@@ -6,11 +6,11 @@ use quorate_sdk::new_uuid;
 use quorate_templates::json_values::merge;
 use quorate_templates::{ChangeAction, RemovalPolicy, ReplacementRequirement, ResourceChange};
 use quorate_wire::error::ApiRequestRejection;
-use quorate_wire::framework::{ApiCallError, OperationResult, require};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, require};
 use serde_json::{Value, json};
 
 use super::describe::definition_view;
-use super::request::CloudFormationRequest;
+use super::request_resolution::CloudFormationRequest;
 use super::stacks::require_updatable;
 use crate::model::{ChangeSet, Stack, StackDefinition, StackResource, StackStatus};
 
@@ -23,7 +23,7 @@ impl CloudFormationRequest<'_> {
     fn find_change_set(
         &self,
         stack: &Stack,
-    ) -> Result<Option<StoredRecord<ChangeSet>>, ApiCallError> {
+    ) -> Result<Option<StoredRecord<ChangeSet>>, ApiHandlerError> {
         let name = self.input.change_set_name.required_text()?;
         Ok(stack
             .records::<ChangeSet>(self.region.view())?
@@ -33,7 +33,7 @@ impl CloudFormationRequest<'_> {
 
     pub(super) fn change_set(
         &self,
-    ) -> Result<(StoredRecord<Stack>, StoredRecord<ChangeSet>), ApiCallError> {
+    ) -> Result<(StoredRecord<Stack>, StoredRecord<ChangeSet>), ApiHandlerError> {
         if let Some(stack) = self.find_stack()?
             && let Some(set) = self.find_change_set(&stack.record)?
         {
@@ -52,7 +52,7 @@ impl CloudFormationRequest<'_> {
     }
 
     /// The stack of a new change set, with the transaction that creates or holds it.
-    fn stack_for_change_set(&self, name: &str) -> Result<(Stack, Txn), ApiCallError> {
+    fn stack_for_change_set(&self, name: &str) -> Result<(Stack, Txn), ApiHandlerError> {
         let input = self.input;
         Ok(match (input.change_set_type.text(), self.find_stack()?) {
             (Some("CREATE" | "IMPORT"), None) => {
@@ -117,7 +117,7 @@ impl CloudFormationRequest<'_> {
             }
             Some(set) if is_executed(&stack, &set.record) => txn = txn.remove(&set),
             Some(_) => {
-                return Err(ApiCallError::Conflict(format!(
+                return Err(ApiHandlerError::Conflict(format!(
                     "ChangeSet {name} already exists"
                 )));
             }
@@ -165,7 +165,7 @@ impl CloudFormationRequest<'_> {
             "AVAILABLE" => {}
             _ if self.is_repeated(&stack) => return Ok(json!({ "StackId": stack.arn })),
             status => {
-                return Err(ApiCallError::coded(
+                return Err(ApiHandlerError::coded(
                     "InvalidChangeSetStatus",
                     format!(
                         "ChangeSet [{}] cannot be executed in its current execution status of [{status}]",

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use quorate_base::UnixMillis;
 use quorate_templates::json_values::{fields, items, merge, text};
 use quorate_templates::{ValidatedTemplate, is_hidden, parse};
-use quorate_wire::framework::{ApiCallError, OperationResult, TokenPageRequest, require};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, TokenPageRequest, require};
 use serde_json::{Value, json};
 
 use super::model::Op;
-use super::request::{CloudFormationRequest, has_iam_resources};
+use super::request_resolution::{CloudFormationRequest, has_iam_resources};
 use super::resource_import::identifier_summaries;
 use crate::model::{OnFailure, Stack, StackDefinition, StackEvent};
-use crate::stack_error::StackError;
+use crate::stack_stop_reason::StackError;
 
 const PAGE: u64 = 100;
 
@@ -104,7 +104,7 @@ impl CloudFormationRequest<'_> {
         let view = stacks
             .iter()
             .map(|stack| Ok((stack.record.arn.clone(), self.stack_view(&stack.record)?)));
-        self.page("Stacks", view.collect::<Result<Vec<_>, ApiCallError>>()?)
+        self.page("Stacks", view.collect::<Result<Vec<_>, ApiHandlerError>>()?)
     }
 
     pub(super) fn list_stacks(&self) -> OperationResult {
@@ -120,7 +120,7 @@ impl CloudFormationRequest<'_> {
         });
         self.page(
             "StackSummaries",
-            summaries.collect::<Result<Vec<_>, ApiCallError>>()?,
+            summaries.collect::<Result<Vec<_>, ApiHandlerError>>()?,
         )
     }
 
@@ -155,7 +155,9 @@ impl CloudFormationRequest<'_> {
                 view["DriftInformation"] = self.resource_drift(&stack, &resource)?;
                 Ok((id, view))
             });
-        let mut all = all.collect::<Result<Vec<_>, ApiCallError>>()?.into_iter();
+        let mut all = all
+            .collect::<Result<Vec<_>, ApiHandlerError>>()?
+            .into_iter();
         match operation {
             Op::ListStackResources => self.page("StackResourceSummaries", all),
             Op::DescribeStackResources => {
@@ -168,7 +170,7 @@ impl CloudFormationRequest<'_> {
                     stack.name
                 );
                 Ok(
-                    json!({ "StackResourceDetail": all.next().ok_or(ApiCallError::NotFound(missing))?.1 }),
+                    json!({ "StackResourceDetail": all.next().ok_or(ApiHandlerError::NotFound(missing))?.1 }),
                 )
             }
         }

@@ -3,10 +3,10 @@
 use quorate_control::{StoredRecord, Txn};
 use quorate_templates::json_values::text;
 use quorate_templates::types::PropertyDrift;
-use quorate_wire::framework::{ApiCallError, OperationResult, require};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, require};
 use serde_json::{Value, json};
 
-use super::request::CloudFormationRequest;
+use super::request_resolution::CloudFormationRequest;
 use crate::drift::{DriftDetectionRecord, ResourceDrift};
 use crate::model::{Stack, StackResource, StackStatus};
 
@@ -55,7 +55,7 @@ fn drift_view(stack: &Stack, resource: &StackResource, drift: &ResourceDrift) ->
 
 impl CloudFormationRequest<'_> {
     /// A stack that no operation is changing.
-    fn resting_stack(&self) -> Result<StoredRecord<Stack>, ApiCallError> {
+    fn resting_stack(&self) -> Result<StoredRecord<Stack>, ApiHandlerError> {
         let stored = self.stack()?;
         let status = stored.record.status;
         let has_resources = !matches!(
@@ -77,10 +77,10 @@ impl CloudFormationRequest<'_> {
         &self,
         stack: &Stack,
         ids: &[String],
-    ) -> Result<Vec<StackResource>, ApiCallError> {
+    ) -> Result<Vec<StackResource>, ApiHandlerError> {
         let all = self.region.resources(stack)?;
         if let Some(id) = ids.iter().find(|id| !all.contains_key(*id)) {
-            return Err(ApiCallError::Invalid(format!(
+            return Err(ApiHandlerError::Invalid(format!(
                 "Resource {id:.255} does not exist for stack {}",
                 stack.name
             )));
@@ -118,7 +118,7 @@ impl CloudFormationRequest<'_> {
         let drift = ResourceDrift::of(&self.client, &resource)
             .await?
             .ok_or_else(|| {
-                ApiCallError::Invalid(format!(
+                ApiHandlerError::Invalid(format!(
                     "Drift detection is not supported for ResourceType [{}]",
                     resource.deployed.kind
                 ))
@@ -135,7 +135,7 @@ impl CloudFormationRequest<'_> {
         let view = self.region.view();
         let all = view.table::<DriftDetectionRecord>()?;
         let missing =
-            || ApiCallError::NotFound(format!("Drift detection [{id:.64}] does not exist"));
+            || ApiHandlerError::NotFound(format!("Drift detection [{id:.64}] does not exist"));
         let stored = all
             .iter()
             .find(|it| detection_id(&it.id) == id)
@@ -165,7 +165,7 @@ impl CloudFormationRequest<'_> {
         &self,
         stack: &Stack,
         resource: &StackResource,
-    ) -> Result<Option<ResourceDrift>, ApiCallError> {
+    ) -> Result<Option<ResourceDrift>, ApiHandlerError> {
         let stored = self
             .region
             .view()

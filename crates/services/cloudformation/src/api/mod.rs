@@ -6,7 +6,7 @@ mod drift;
 #[allow(unreachable_pub, reason = "it is generated")]
 mod model;
 mod policy;
-mod request;
+mod request_resolution;
 mod resource_import;
 mod service;
 mod stacks;

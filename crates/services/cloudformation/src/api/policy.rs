@@ -2,23 +2,23 @@
 
 use quorate_control::Txn;
 use quorate_templates::StackPolicy;
-use quorate_wire::framework::{ApiCallError, OperationResult, TrackedParameter, require};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, TrackedParameter, require};
 use serde_json::json;
 
-use super::request::CloudFormationRequest;
+use super::request_resolution::CloudFormationRequest;
 use crate::definition::fetch;
 use crate::model::Stack;
-use crate::stack_error::StackError;
+use crate::stack_stop_reason::StackError;
 
 impl CloudFormationRequest<'_> {
     async fn read_policy(
         &self,
         body: &TrackedParameter<String>,
         url: &TrackedParameter<String>,
-    ) -> Result<Option<String>, ApiCallError> {
+    ) -> Result<Option<String>, ApiHandlerError> {
         let body = match (body.non_empty(), url.non_empty()) {
             (Some(_), Some(_)) => {
-                return Err(ApiCallError::Invalid(
+                return Err(ApiHandlerError::Invalid(
                     "Give a stack policy's body or its URL, but not both.".into(),
                 ));
             }
@@ -33,13 +33,13 @@ impl CloudFormationRequest<'_> {
     }
 
     /// The policy that the request gives the stack.
-    pub(super) async fn new_policy(&self) -> Result<Option<String>, ApiCallError> {
+    pub(super) async fn new_policy(&self) -> Result<Option<String>, ApiHandlerError> {
         self.read_policy(&self.input.stack_policy_body, &self.input.stack_policy_url)
             .await
     }
 
     /// The policy that overrides the stack's for this update.
-    pub(super) async fn policy_during_update(&self) -> Result<Option<String>, ApiCallError> {
+    pub(super) async fn policy_during_update(&self) -> Result<Option<String>, ApiHandlerError> {
         let input = self.input;
         self.read_policy(
             &input.stack_policy_during_update_body,
@@ -70,7 +70,7 @@ impl CloudFormationRequest<'_> {
         stored.record.policy = Some(
             self.new_policy()
                 .await?
-                .ok_or(ApiCallError::Missing("StackPolicyBody"))?,
+                .ok_or(ApiHandlerError::Missing("StackPolicyBody"))?,
         );
         self.region.catalog.commit(Txn::new().hold(&stored)).await?;
         Ok(json!({}))

@@ -7,13 +7,13 @@ use quorate_templates::types::ResourceLifecycleDefinition;
 use quorate_templates::{
     ChangeAction, DeclaredResource, RemovalPolicy, ResourceChange, ValidatedTemplate,
 };
-use quorate_wire::framework::{ApiCallError, require};
+use quorate_wire::framework::{ApiHandlerError, require};
 use serde_json::{Value, json};
 
-use super::request::CloudFormationRequest;
+use super::request_resolution::CloudFormationRequest;
 use crate::model::{ResourceImports, STACK_TYPE, Stack, StackDefinition};
 use crate::read_resources::describe;
-use crate::stack_error::StackError;
+use crate::stack_stop_reason::StackError;
 
 /// The `ResourceIdentifierSummaries` of a template, from which tools learn what to ask for.
 pub(super) fn identifier_summaries(document: &Value) -> Vec<Value> {
@@ -46,7 +46,7 @@ impl CloudFormationRequest<'_> {
         stack: &Stack,
         definition: &StackDefinition,
         changes: &[ResourceChange],
-    ) -> Result<ResourceImports, ApiCallError> {
+    ) -> Result<ResourceImports, ApiHandlerError> {
         let template = self.region.template(stack, definition)?;
         let is_added = |declared: &&DeclaredResource| {
             changes
@@ -138,7 +138,7 @@ impl CloudFormationRequest<'_> {
         added: &[&'t DeclaredResource],
         template: &ValidatedTemplate<'_>,
         definition: &StackDefinition,
-    ) -> Result<(&'t DeclaredResource, String), ApiCallError> {
+    ) -> Result<(&'t DeclaredResource, String), ApiHandlerError> {
         let (id, kind) = (
             text(&requested["LogicalResourceId"]),
             text(&requested["ResourceType"]),
@@ -147,7 +147,7 @@ impl CloudFormationRequest<'_> {
             .iter()
             .find(|it| it.id == id && it.kind == kind)
             .ok_or_else(|| {
-                ApiCallError::Invalid(format!(
+                ApiHandlerError::Invalid(format!(
                     "The template adds no resource {id:.255} of the type {kind:.255} to the stack."
                 ))
             })?;
@@ -155,7 +155,7 @@ impl CloudFormationRequest<'_> {
         let (own, key) = own
             .and_then(|own| Some((own, own.import_identifier()?)))
             .ok_or_else(|| {
-                ApiCallError::Invalid(format!(
+                ApiHandlerError::Invalid(format!(
                     "ResourceTypes [{kind}] are not supported for Import"
                 ))
             })?;
@@ -170,7 +170,7 @@ impl CloudFormationRequest<'_> {
         let identifier = match items(&requested["ResourceIdentifier"]["entry"]) {
             [entry] if entry["key"] == key && entry["value"] != "" => text(&entry["value"]),
             _ => {
-                return Err(ApiCallError::Invalid(format!(
+                return Err(ApiHandlerError::Invalid(format!(
                     "Invalid resource identifier for resource type {kind}. Expected [{key}]"
                 )));
             }

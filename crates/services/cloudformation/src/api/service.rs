@@ -9,11 +9,11 @@ use quorate_control::retry;
 use quorate_sdk::{CallRouting, DelegatedIdentity, run_jobs};
 use quorate_templates::json_values::{fields, text};
 use quorate_wire::call_permissions::{
-    AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission,
+    AuditedOperation, RequiredContextLevel, RequiredPermission, RequiredPermissionsFuture,
 };
 use quorate_wire::error::{ApiRequestRejection, bad};
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
     ParsedOperationCall, ServiceProtocol,
 };
 use quorate_wire::model::OperationEnum;
@@ -25,7 +25,7 @@ use quorate_wire::xml::XmlElement;
 use serde_json::{Value, json};
 
 use super::model::{Input, Op};
-use super::request::CloudFormationRequest;
+use super::request_resolution::CloudFormationRequest;
 use crate::region_stacks::CloudFormationRegion;
 
 const NAME: &str = "cloudformation";
@@ -36,19 +36,19 @@ impl ServedRegions {
     fn region(
         &self,
         call: &AuthenticatedApiCall,
-    ) -> Result<&Arc<CloudFormationRegion>, ApiCallError> {
+    ) -> Result<&Arc<CloudFormationRegion>, ApiHandlerError> {
         self.0
             .iter()
             .find(|region| region.client.region == call.region)
             .ok_or_else(|| {
-                ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region))
+                ApiHandlerError::Invalid(format!("This gateway does not serve {}.", call.region))
             })
     }
 
     async fn read<'a>(
         &'a self,
         parsed: &'a ParsedOperationCall<'_, Self>,
-    ) -> Result<CloudFormationRequest<'a>, ApiCallError> {
+    ) -> Result<CloudFormationRequest<'a>, ApiHandlerError> {
         let region = self.region(parsed.call)?;
         region.catalog.current_view().await?;
         let scope = CredentialScope::peek(&parsed.call.target, &parsed.call.headers);
@@ -132,14 +132,14 @@ impl FrameworkServiceSpec for ServedRegions {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         self.read(parsed).await?.needs(parsed.operation)
     }
 
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         let result =
             retry(|| async { dispatch(parsed.operation, self.read(parsed).await?).await }).await?;
         Ok(OperationOutput::Xml(elements(&result)))
@@ -236,7 +236,7 @@ impl AwsService for CloudFormationService {
         &'a self,
         call: &'a AuthenticatedApiCall,
         depth: RequiredContextLevel,
-    ) -> PermissionsFuture<'a> {
+    ) -> RequiredPermissionsFuture<'a> {
         self.0.needs(call, depth)
     }
 

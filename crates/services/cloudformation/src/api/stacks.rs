@@ -3,25 +3,25 @@
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 use quorate_sdk::{DelegatedIdentity, new_uuid};
-use quorate_wire::framework::{ApiCallError, OperationResult, require};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, require};
 use quorate_wire::model::OperationEnum;
 use serde_json::json;
 
 use super::model::Op;
-use super::request::CloudFormationRequest;
+use super::request_resolution::CloudFormationRequest;
 use crate::model::{ChangeSet, OnFailure, Stack, StackDefinition, StackOperation, StackStatus};
 
 fn stack_id(stack: &Stack) -> OperationResult {
     Ok(json!({ "StackId": stack.arn }))
 }
 
-fn require_root(stack: &Stack) -> Result<(), ApiCallError> {
+fn require_root(stack: &Stack) -> Result<(), ApiHandlerError> {
     require(stack.ancestors.is_empty(), || {
         format!("{} is a nested stack. Change its root stack.", stack.name)
     })
 }
 
-pub(super) fn require_updatable(stack: &Stack) -> Result<(), ApiCallError> {
+pub(super) fn require_updatable(stack: &Stack) -> Result<(), ApiHandlerError> {
     require_root(stack)?;
     require(
         matches!(
@@ -47,7 +47,7 @@ impl CloudFormationRequest<'_> {
             && stack.operation.token == self.input.client_request_token.cloned()
     }
 
-    pub(super) fn operation(&self, stack: &Stack) -> Result<StackOperation, ApiCallError> {
+    pub(super) fn operation(&self, stack: &Stack) -> Result<StackOperation, ApiHandlerError> {
         let input = self.input;
         Ok(StackOperation {
             id: new_uuid(),
@@ -145,7 +145,7 @@ impl CloudFormationRequest<'_> {
     pub(super) async fn create_stack(&self) -> OperationResult {
         match self.find_stack()? {
             Some(stored) if self.is_repeated(&stored.record) => stack_id(&stored.record),
-            Some(stored) => Err(ApiCallError::Conflict(format!(
+            Some(stored) => Err(ApiHandlerError::Conflict(format!(
                 "Stack [{}] already exists",
                 stored.record.name
             ))),
@@ -233,7 +233,7 @@ impl CloudFormationRequest<'_> {
                 StackStatus::UpdateRollbackInProgress
             }
             (_, status, _) => {
-                return Err(ApiCallError::Invalid(format!(
+                return Err(ApiHandlerError::Invalid(format!(
                     "{} cannot be called in the status {status}.",
                     operation.name()
                 )));

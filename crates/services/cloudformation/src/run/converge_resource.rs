@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::job::{OUTAGE_MAX, StackJob};
 use crate::model::StackResource;
 use crate::read_resources::{describe, prepare_call, read_live};
-use crate::stack_error::{Result, StackError, failed};
+use crate::stack_stop_reason::{Result, StackError, failed};
 
 /// The timeout for a resource to become ready. A restore or a new index may take hours.
 pub(super) const READY_WITHIN: Duration = Duration::from_secs(36 * 3_600);

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::job::StackJob;
 use super::provider::ResourceProviderKind;
 use crate::model::{NOT_ROLLED_BACK, ResourceRollbackData, StackResource, StackStatus};
-use crate::stack_error::{Result, failed};
+use crate::stack_stop_reason::{Result, failed};
 
 /// The resources of a stack that this run has deployed.
 #[derive(Default)]

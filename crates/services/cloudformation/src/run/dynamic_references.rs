@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use super::job::StackJob;
 use crate::dynamic_references::{has_reference, resolve};
 use crate::model::StackResource;
-use crate::stack_error::Result;
+use crate::stack_stop_reason::Result;
 
 /// The applied value of a password whose reference stands for another one by now.
 pub(super) const OUTDATED: &str = "outdated";

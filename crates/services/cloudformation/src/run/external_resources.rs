@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::job::StackJob;
 use crate::dynamic_references::resolve;
 use crate::model::StackResource;
-use crate::stack_error::{Result, StackError, failed};
+use crate::stack_stop_reason::{Result, StackError, failed};
 
 const READY_WITHIN: Duration = Duration::from_secs(900);
 /// The resource's logical id in its one-resource stack at the external endpoint. Generated names contain it, so it is short.

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::model::{Stack, StackResource, StackStatus};
 use crate::region_stacks::CloudFormationRegion;
-use crate::stack_error::{Result, StackError, failed};
+use crate::stack_stop_reason::{Result, StackError, failed};
 
 /// How long a call is retried while its API is unavailable.
 pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(300);

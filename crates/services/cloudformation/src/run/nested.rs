@@ -11,7 +11,7 @@ use crate::definition::{fetch, prepare};
 use crate::model::{
     OnFailure, ResourceImports, Stack, StackDefinition, StackOperation, StackResource, StackStatus,
 };
-use crate::stack_error::{Result, failed};
+use crate::stack_stop_reason::{Result, failed};
 
 const DEPTH_MAX: usize = 8;
 

@@ -1,15 +1,15 @@
 //! CloudFormation's resource providers: they create each type of stack resource, or skip it.
 
 use quorate_templates::json_values::{set, text};
-use quorate_templates::types::{ResourceLifecycleDefinition, StackResourceIdentifiers};
+use quorate_templates::types::{ResourceApiIdentifiers, ResourceLifecycleDefinition};
 use quorate_templates::{DeclaredResource, REF, SKIPPED};
 use quorate_wire::in_process_client::texts;
 use serde_json::{Value, json};
 
-use super::deletion_checks::DeletionApproval;
 use super::job::StackJob;
+use super::resource_deletion_approval::DeletionApproval;
 use crate::model::{STACK_TYPE, StackResource};
-use crate::stack_error::{Result, failed};
+use crate::stack_stop_reason::{Result, failed};
 
 /// Resource types that are never forwarded. The forwarded endpoint cannot see our resources, so it would only pretend to create
 /// these.
@@ -218,9 +218,9 @@ impl StackJob<'_> {
             .filter(|own| own.api == "rds")
             .ok_or_else(|| failed("TargetType must be a DB instance or a DB cluster."))?;
         let target = StackResource {
-            identity: StackResourceIdentifiers {
+            identity: ResourceApiIdentifiers {
                 name: text(&properties["TargetId"]),
-                ..StackResourceIdentifiers::default()
+                ..ResourceApiIdentifiers::default()
             },
             ..StackResource::default()
         };

@@ -12,7 +12,7 @@ use super::converge_resource::READY_WITHIN;
 use super::job::StackJob;
 use super::provider::ResourceProviderKind;
 use crate::model::StackResource;
-use crate::stack_error::{Result, failed};
+use crate::stack_stop_reason::{Result, failed};
 
 const PENDING: &str = "pending-reboot";
 const FAILED: &str = "failed-to-apply";

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{ConflictAwareError, StoredRecord};
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 
 use super::timing;
 use crate::alarms::evaluation_rule::AlarmEvaluationRule;
@@ -57,7 +57,7 @@ async fn evaluate_one(
     region: &CloudWatchRegion,
     stored: &StoredRecord<Alarm>,
     now_s: u64,
-) -> Result<u64, ApiCallError> {
+) -> Result<u64, ApiHandlerError> {
     let alarm = &stored.record;
     // Skip an unsupported alarm: its StateReason already says why it is not evaluated.
     let Ok((rule, plan)) = AlarmEvaluationRule::of(&alarm.settings) else {
@@ -101,7 +101,7 @@ async fn has_too_few_samples(
     region: &CloudWatchRegion,
     alarm: &Alarm,
     end_s: u64,
-) -> Result<bool, ApiCallError> {
+) -> Result<bool, ApiHandlerError> {
     let Some(min) = timing::samples_min(&alarm.settings) else {
         return Ok(false);
     };
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     /// A test rule that alarms on one period above 10, with the overrides in `changes`.
-    fn rule(changes: &Value) -> Result<AlarmEvaluationRule, ApiCallError> {
+    fn rule(changes: &Value) -> Result<AlarmEvaluationRule, ApiHandlerError> {
         let mut settings = json!({
             "Namespace": "Shop", "MetricName": "m", "Statistic": "Sum", "Period": 60,
             "ComparisonOperator": "GreaterThanThreshold", "Threshold": 10, "EvaluationPeriods": 1,

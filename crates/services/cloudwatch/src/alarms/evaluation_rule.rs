@@ -1,6 +1,6 @@
 //! The comparison that an alarm makes, and the state that follows from its datapoints. Pure.
 
-use quorate_wire::framework::{ApiCallError, require};
+use quorate_wire::framework::{ApiHandlerError, require};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -36,13 +36,15 @@ pub(crate) struct AlarmEvaluationRule {
     namespace: Option<String>,
 }
 
-fn read<T: DeserializeOwned>(value: &Value) -> Result<T, ApiCallError> {
-    T::deserialize(value).map_err(|error| ApiCallError::Invalid(format!("{error}.")))
+fn read<T: DeserializeOwned>(value: &Value) -> Result<T, ApiHandlerError> {
+    T::deserialize(value).map_err(|error| ApiHandlerError::Invalid(format!("{error}.")))
 }
 
 impl AlarmEvaluationRule {
     /// Parses an alarm's settings into its rule and its query plan. The error says why an alarm cannot be evaluated.
-    pub(crate) fn of(settings: &Value) -> Result<(AlarmEvaluationRule, QueryPlan), ApiCallError> {
+    pub(crate) fn of(
+        settings: &Value,
+    ) -> Result<(AlarmEvaluationRule, QueryPlan), ApiHandlerError> {
         require(settings["ThresholdMetricId"].is_null(), || {
             "Anomaly detection is not offered.".into()
         })?;
@@ -54,7 +56,7 @@ impl AlarmEvaluationRule {
                 .as_str()
                 .or(settings["ExtendedStatistic"].as_str());
             let (Some(stat), Some(period)) = (stat, read(&settings["Period"])?) else {
-                return Err(ApiCallError::Invalid(
+                return Err(ApiHandlerError::Invalid(
                     "It needs a Statistic and a Period.".into(),
                 ));
             };

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -46,7 +46,7 @@ pub(crate) async fn change_state(
     state: AlarmState,
     reason: &str,
     is_measured: bool,
-) -> Result<(), ApiCallError> {
+) -> Result<(), ApiHandlerError> {
     let old = &stored.record;
     let now = UnixMillis::now();
     let view = region.catalog.view();

@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use serde_json::Value;
 
 const DAY_S: i64 = 86_400;
@@ -13,14 +13,15 @@ pub(super) fn wall_clock_end_s(
     settings: &Value,
     period_s: u64,
     now_s: u64,
-) -> Result<Option<u64>, ApiCallError> {
+) -> Result<Option<u64>, ApiHandlerError> {
     let window = &settings["EvaluationWindow"]["WallClockWindow"];
     if window.is_null() {
         return Ok(None);
     }
     let name = window["Timezone"].as_str().unwrap_or("UTC");
-    let offset = offset_of(name, now_s)
-        .ok_or_else(|| ApiCallError::Invalid(format!("The Timezone {name:.64} is not known.")))?;
+    let offset = offset_of(name, now_s).ok_or_else(|| {
+        ApiHandlerError::Invalid(format!("The Timezone {name:.64} is not known."))
+    })?;
     // Add three days so that weekly periods begin on a Monday: the Unix epoch was a Thursday.
     let local_s = now_s.cast_signed() + i64::from(offset.seconds()) + 3 * DAY_S;
     Ok(Some(

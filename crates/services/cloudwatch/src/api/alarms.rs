@@ -1,6 +1,6 @@
 //! The operations on alarms.
 
-use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position, require};
+use quorate_wire::framework::{ApiHandlerError, TokenPageRequest, by_position, require};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -24,7 +24,7 @@ const ACTIONS: [&str; 3] = ["AlarmActions", "InsufficientDataActions", "OKAction
 
 impl CloudWatchRequest<'_> {
     /// Creates or updates an alarm. An alarm that exists keeps its state and its tags, as at AWS.
-    pub(super) async fn put(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn put(&self) -> Result<Value, ApiHandlerError> {
         let name = self.input.alarm_name.required()?.clone();
         require((1..=NAME_CHARS_MAX).contains(&name.chars().count()), || {
             format!("An AlarmName has 1 to {NAME_CHARS_MAX} characters.")
@@ -68,12 +68,12 @@ impl CloudWatchRequest<'_> {
             noted("Create")?.insert(&name, &alarm)
         } else {
             let why = format!("A region has at most {ALARMS_MAX} alarms. Delete one first.");
-            return Err(ApiCallError::Quota(why));
+            return Err(ApiHandlerError::Quota(why));
         };
         self.commit(txn).await
     }
 
-    fn settings(&self) -> Result<Value, ApiCallError> {
+    fn settings(&self) -> Result<Value, ApiHandlerError> {
         self.input.comparison_operator.required()?;
         self.input
             .evaluation_periods
@@ -122,7 +122,7 @@ impl CloudWatchRequest<'_> {
         Ok(settings)
     }
 
-    pub(super) async fn describe(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn describe(&self) -> Result<Value, ApiHandlerError> {
         let names: Vec<String> = self.input.alarm_names.cloned().unwrap_or_default();
 
         let prefix: String = self.input.alarm_name_prefix.cloned().unwrap_or_default();
@@ -168,7 +168,7 @@ impl CloudWatchRequest<'_> {
             && relatives.iter().all(|name| name.non_empty().is_none())
     }
 
-    fn pager(&self) -> Result<TokenPageRequest, ApiCallError> {
+    fn pager(&self) -> Result<TokenPageRequest, ApiHandlerError> {
         TokenPageRequest::new(
             self.input
                 .max_records
@@ -178,7 +178,7 @@ impl CloudWatchRequest<'_> {
         )
     }
 
-    pub(super) async fn describe_for_metric(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn describe_for_metric(&self) -> Result<Value, ApiHandlerError> {
         let metric = self.metric()?.metric();
         let input = self.input;
         let filters = [
@@ -199,7 +199,7 @@ impl CloudWatchRequest<'_> {
         Ok(json!({ "MetricAlarms": Vec::from_iter(all.iter().map(|alarm| self.shape(alarm))) }))
     }
 
-    pub(super) async fn describe_history(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn describe_history(&self) -> Result<Value, ApiHandlerError> {
         let span = self.input.start_date.cloned().unwrap_or(0.0)
             ..=self.input.end_date.cloned().unwrap_or(f64::MAX);
 
@@ -228,7 +228,7 @@ impl CloudWatchRequest<'_> {
         Ok(json!({ "AlarmHistoryItems": Vec::from_iter(page), "NextToken": next }))
     }
 
-    pub(super) async fn switch_actions(&self, are_enabled: bool) -> Result<Value, ApiCallError> {
+    pub(super) async fn switch_actions(&self, are_enabled: bool) -> Result<Value, ApiHandlerError> {
         let mut txn = Txn::new();
         for stored in self.named().await? {
             let mut alarm = stored.record.clone();
@@ -249,7 +249,7 @@ impl CloudWatchRequest<'_> {
         shape
     }
 
-    pub(super) async fn set_state(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn set_state(&self) -> Result<Value, ApiHandlerError> {
         let state = self.input.state_value.parse_required()?;
         let reason = self.input.state_reason.required()?;
         require(reason.chars().count() <= REASON_CHARS_MAX, || {
@@ -261,14 +261,14 @@ impl CloudWatchRequest<'_> {
     }
 
     /// The alarms that the request names. Names that do not exist are skipped, as at AWS.
-    async fn named(&self) -> Result<Vec<StoredRecord<Alarm>>, ApiCallError> {
+    async fn named(&self) -> Result<Vec<StoredRecord<Alarm>>, ApiHandlerError> {
         let names = self.input.alarm_names.required()?;
         let mut all = self.region.catalog.list::<Alarm>().await?;
         all.retain(|stored| names.contains(&stored.id));
         Ok(all)
     }
 
-    pub(super) async fn delete(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn delete(&self) -> Result<Value, ApiHandlerError> {
         let named = self.named().await?;
         let txn = named.iter().fold(Txn::new(), |txn, stored| {
             txn.remove(stored).discard::<AlarmHistory>(&stored.id)
@@ -276,14 +276,14 @@ impl CloudWatchRequest<'_> {
         self.commit(txn).await
     }
 
-    pub(super) async fn list_tags(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn list_tags(&self) -> Result<Value, ApiHandlerError> {
         let tags = self.tagged().await?.record.tags;
         let tags = tags.iter().map(|(k, v)| json!({ "Key": k, "Value": v }));
         Ok(json!({ "Tags": tags.collect::<Value>() }))
     }
 
     /// Adds `Tags` and removes `TagKeys`.
-    pub(super) async fn change_tags(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn change_tags(&self) -> Result<Value, ApiHandlerError> {
         let stored = self.tagged().await?;
 
         let mut alarm = stored.record.clone();
@@ -291,20 +291,20 @@ impl CloudWatchRequest<'_> {
         self.commit(Txn::new().replace(&stored, &alarm)).await
     }
 
-    async fn tagged(&self) -> Result<StoredRecord<Alarm>, ApiCallError> {
+    async fn tagged(&self) -> Result<StoredRecord<Alarm>, ApiHandlerError> {
         let arn = self.input.resource_arn.required()?;
         let name = arn.strip_prefix(&self.region.alarm_arn("")).unwrap_or(arn);
         self.find(name).await
     }
 
-    async fn find(&self, name: &str) -> Result<StoredRecord<Alarm>, ApiCallError> {
+    async fn find(&self, name: &str) -> Result<StoredRecord<Alarm>, ApiHandlerError> {
         self.region.catalog.read(name).await?.ok_or_else(|| {
             let region = &self.region.name;
-            ApiCallError::NotFound(format!("The alarm {name} does not exist in {region}."))
+            ApiHandlerError::NotFound(format!("The alarm {name} does not exist in {region}."))
         })
     }
 
-    async fn commit(&self, txn: Txn) -> Result<Value, ApiCallError> {
+    async fn commit(&self, txn: Txn) -> Result<Value, ApiHandlerError> {
         self.region.catalog.commit(txn).await?;
         Ok(json!({}))
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::framework::{ApiCallError, require};
+use quorate_wire::framework::{ApiHandlerError, require};
 use serde_json::{Value, json};
 
 use crate::api::request::CloudWatchRequest;
@@ -11,13 +11,13 @@ const PERIODS_MAX: u64 = 1_500;
 const METRICS: [&str; 2] = ["Sum", "MaxContributorValue"];
 
 impl CloudWatchRequest<'_> {
-    pub(super) async fn rule_report(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn rule_report(&self) -> Result<Value, ApiHandlerError> {
         let input = self.input;
         let name = input.rule_name.required_text()?;
         let period_s: u64 = input
             .period
             .within(1..=86_400)?
-            .ok_or(ApiCallError::Missing("Period"))?;
+            .ok_or(ApiHandlerError::Missing("Period"))?;
         let limit = input.max_contributor_count.within(1..=100)?.unwrap_or(10);
         let start_s = *input.start_time.required()? as u64 / 60 * 60;
         let end_s = input.end_time.required()?.ceil() as u64;
@@ -35,7 +35,7 @@ impl CloudWatchRequest<'_> {
             None => None,
         };
         let found = found.ok_or_else(|| {
-            ApiCallError::NotFound(format!("The rule {name:.600} does not exist."))
+            ApiHandlerError::NotFound(format!("The rule {name:.600} does not exist."))
         })?;
         let mut periods = BTreeMap::<u64, [f64; 2]>::new();
         let mut ranked = Vec::new();

@@ -3,7 +3,7 @@
 use quorate_control::{CatalogError, View};
 use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::call_permissions::condition_keys;
-use quorate_wire::framework::{ApiCallError, TrackedParameter, require};
+use quorate_wire::framework::{ApiHandlerError, TrackedParameter, require};
 use quorate_wire::model::OperationEnum;
 
 use crate::alarms::Alarm;
@@ -21,7 +21,7 @@ pub fn complete(view: &View, need: RequiredPermission) -> Result<RequiredPermiss
 }
 
 impl CloudWatchRequest<'_> {
-    pub(super) fn needs(&self, operation: Op) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let action = format!("cloudwatch:{}", operation.name());
         let input = self.input;
         let on = |name: &str| {

@@ -1,6 +1,6 @@
 //! `PutMetricData`.
 
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -60,7 +60,7 @@ struct EntityMetrics {
     metric_data: Vec<MetricDatum>,
 }
 
-fn check(holds: bool, why: &str) -> Result<(), ApiCallError> {
+fn check(holds: bool, why: &str) -> Result<(), ApiHandlerError> {
     holds
         .then_some(())
         .ok_or_else(|| invalid_value(format!("The parameter {why}.")))
@@ -71,7 +71,7 @@ fn is_name(text: &str, bytes_max: usize) -> bool {
 }
 
 impl CloudWatchRequest<'_> {
-    pub(super) async fn put_data(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn put_data(&self) -> Result<Value, ApiHandlerError> {
         let namespace = self.input.namespace.required()?;
         check(
             is_name(namespace, 255) && !namespace.starts_with("AWS/"),
@@ -116,7 +116,7 @@ impl CloudWatchRequest<'_> {
 }
 
 impl MetricDatum {
-    fn check_names(&self) -> Result<(), ApiCallError> {
+    fn check_names(&self) -> Result<(), ApiHandlerError> {
         let dimensions = self.metric.metric().of.dimensions;
         check(
             is_name(&self.metric.metric_name, 255),
@@ -142,7 +142,7 @@ impl MetricDatum {
         )
     }
 
-    fn period(&self, minute_s: u64) -> Result<u64, ApiCallError> {
+    fn period(&self, minute_s: u64) -> Result<u64, ApiHandlerError> {
         let now_s = UnixMillis::now().seconds();
         let at_s = self.timestamp.map_or(now_s, |seconds| seconds as u64);
         check(
@@ -156,7 +156,7 @@ impl MetricDatum {
         Ok(at_s - at_s % self.storage_resolution.unwrap_or(60).min(minute_s))
     }
 
-    fn summary(&self) -> Result<SampleSummary, ApiCallError> {
+    fn summary(&self) -> Result<SampleSummary, ApiHandlerError> {
         let mut all = SampleSummary::default();
         match (self.value, &self.values[..], &self.statistic_values) {
             (Some(value), [], None) => all = SampleSummary::of(value, 1.0),

@@ -1,6 +1,6 @@
 //! The Query protocol in terms of JSON. Pure. boto3 speaks JSON to CloudWatch, and Terraform's provider 5 speaks Query.
 
-use quorate_wire::framework::{ApiCallError, nest};
+use quorate_wire::framework::{ApiHandlerError, nest};
 use serde_json::{Map, Value, json};
 
 use quorate_base::UnixMillis;
@@ -23,11 +23,12 @@ const LISTS: &[&str] = &[
 ];
 
 /// A form as the object that a client of the JSON protocol would have sent.
-pub(super) fn from_form(form: &[u8]) -> Result<Map<String, Value>, ApiCallError> {
+pub(super) fn from_form(form: &[u8]) -> Result<Map<String, Value>, ApiHandlerError> {
     let mut parameters = Vec::new();
     for (name, text) in form_urlencoded::parse(form) {
-        let value = typed(&name, &text)
-            .ok_or_else(|| ApiCallError::Invalid(format!("The value of {name} cannot be read.")))?;
+        let value = typed(&name, &text).ok_or_else(|| {
+            ApiHandlerError::Invalid(format!("The value of {name} cannot be read."))
+        })?;
         parameters.push((name, value));
     }
     nest(parameters)

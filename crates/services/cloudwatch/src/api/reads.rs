@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position, require};
+use quorate_wire::framework::{ApiHandlerError, TokenPageRequest, by_position, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -23,7 +23,7 @@ const DATAPOINTS_MAX: usize = 100_800;
 const RECENT_S: u64 = 3 * 3_600;
 
 impl CloudWatchRequest<'_> {
-    pub(super) async fn list_metrics(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn list_metrics(&self) -> Result<Value, ApiHandlerError> {
         let filter = self.metric()?;
         let is_of_account = self
             .input
@@ -50,7 +50,7 @@ impl CloudWatchRequest<'_> {
     }
 
     /// The request's time range. As at AWS, the start is rounded down to a minute, or to a shorter period.
-    fn span_s(&self, period_s: u64) -> Result<Range<u64>, ApiCallError> {
+    fn span_s(&self, period_s: u64) -> Result<Range<u64>, ApiHandlerError> {
         let (&start, &end) = (
             self.input.start_time.required()?,
             self.input.end_time.required()?,
@@ -64,7 +64,7 @@ impl CloudWatchRequest<'_> {
         Ok(start_s - start_s % period_s.min(60)..end.ceil() as u64)
     }
 
-    pub(super) async fn get_statistics(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn get_statistics(&self) -> Result<Value, ApiHandlerError> {
         self.input.namespace.required()?;
         let label = self.input.metric_name.required()?;
         let metric = self.metric()?.metric();
@@ -117,7 +117,7 @@ impl CloudWatchRequest<'_> {
         Ok(json!({ "Label": label, "Datapoints": points }))
     }
 
-    pub(super) async fn get_data(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn get_data(&self) -> Result<Value, ApiHandlerError> {
         let queries: Vec<MetricDataQuery> = self.input.metric_data_queries.parse_required()?;
         for stat in queries.iter().flat_map(|query| &query.metric_stat) {
             check_period(stat.period)?;

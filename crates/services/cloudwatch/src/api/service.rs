@@ -8,7 +8,7 @@ use http::StatusCode;
 use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::error::bad;
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol,
 };
 use serde_json::Map;
@@ -49,13 +49,13 @@ impl CloudWatchService {
     fn region_of(
         &self,
         call: &AuthenticatedApiCall,
-    ) -> Result<&Arc<CloudWatchRegion>, ApiCallError> {
+    ) -> Result<&Arc<CloudWatchRegion>, ApiHandlerError> {
         let found = self
             .regions
             .iter()
             .find(|region| region.name == call.region);
         found.ok_or_else(|| {
-            ApiCallError::Invalid(format!(
+            ApiHandlerError::Invalid(format!(
                 "This gateway does not serve the region {}.",
                 call.region
             ))
@@ -65,7 +65,7 @@ impl CloudWatchService {
     fn read<'a>(
         &'a self,
         parsed: &'a ParsedOperationCall<'a, Self>,
-    ) -> Result<CloudWatchRequest<'a>, ApiCallError> {
+    ) -> Result<CloudWatchRequest<'a>, ApiHandlerError> {
         Ok(CloudWatchRequest {
             region: self.region_of(parsed.call)?,
             input: &parsed.input,
@@ -78,7 +78,7 @@ fn protocol_of(call: &AuthenticatedApiCall) -> AwsWireProtocol {
 }
 
 /// The decompressed request body. SDKs compress a large `PutMetricData`.
-fn unpacked(call: &AuthenticatedApiCall) -> Result<Bytes, ApiCallError> {
+fn unpacked(call: &AuthenticatedApiCall) -> Result<Bytes, ApiHandlerError> {
     if call
         .headers
         .get("content-encoding")
@@ -92,13 +92,16 @@ fn unpacked(call: &AuthenticatedApiCall) -> Result<Bytes, ApiCallError> {
         .read_to_end(&mut bytes)
     {
         Ok(length) if (length as u64) < UNPACKED_BYTES_MAX => Ok(bytes.into()),
-        _ => Err(ApiCallError::Invalid(format!(
+        _ => Err(ApiHandlerError::Invalid(format!(
             "The request is not gzip of less than {UNPACKED_BYTES_MAX} bytes."
         ))),
     }
 }
 
-async fn dispatch(operation: Op, request: &CloudWatchRequest<'_>) -> Result<Value, ApiCallError> {
+async fn dispatch(
+    operation: Op,
+    request: &CloudWatchRequest<'_>,
+) -> Result<Value, ApiHandlerError> {
     match operation {
         Op::PutMetricAlarm => request.put().await,
         Op::DescribeAlarms => request.describe().await,
@@ -133,13 +136,15 @@ impl FrameworkServiceSpec for CloudWatchService {
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+    fn decode(
+        call: &AuthenticatedApiCall,
+    ) -> Result<(String, Map<String, Value>), ApiHandlerError> {
         let body = unpacked(call)?;
         if protocol_of(call) == AwsWireProtocol::Cbor {
             let name = call.target.rsplit('/').next().unwrap_or_default();
             return Ok((
                 name.to_owned(),
-                cbor::decode(&body).map_err(ApiCallError::Unreadable)?,
+                cbor::decode(&body).map_err(ApiHandlerError::Unreadable)?,
             ));
         }
         if call.headers.contains_key("x-amz-target") {
@@ -167,14 +172,14 @@ impl FrameworkServiceSpec for CloudWatchService {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         self.read(parsed)?.needs(parsed.operation)
     }
 
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         let request = self.read(parsed)?;
         let result = retry(|| dispatch(parsed.operation, &request)).await?;
         if protocol_of(parsed.call) != AwsWireProtocol::Query {

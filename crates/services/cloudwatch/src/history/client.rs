@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
@@ -68,7 +68,7 @@ impl MetricHistoryClient {
     async fn send(
         &self,
         recorder: &MetricRecorder,
-    ) -> Result<BTreeSet<MetricIdentity>, ApiCallError> {
+    ) -> Result<BTreeSet<MetricIdentity>, ApiHandlerError> {
         let batch = Arc::new(recorder.unstored());
         if batch.0.is_empty() {
             return Ok(BTreeSet::new());
@@ -82,7 +82,7 @@ impl MetricHistoryClient {
     pub(crate) async fn put(
         &self,
         samples: Vec<(MetricIdentity, &'static str, u64, SampleSummary)>,
-    ) -> Result<(), ApiCallError> {
+    ) -> Result<(), ApiHandlerError> {
         let mut held = self.users.lock().await;
         // Take the shared recorder, and put it back only on success. After a failure the API's client resends its samples, so the
         // recorder must not resend them too.
@@ -91,7 +91,7 @@ impl MetricHistoryClient {
             recorder.add(metric, unit, at_s, &summary);
         }
         if let Some(metric) = self.send(&recorder).await?.first() {
-            return Err(ApiCallError::Quota(format!(
+            return Err(ApiHandlerError::Quota(format!(
                 "The metric {} was not stored: the region has too many metrics, or too many points in that hour.",
                 metric.name
             )));
@@ -104,7 +104,7 @@ impl MetricHistoryClient {
         &self,
         metrics: BTreeSet<MetricIdentity>,
         span_s: Range<u64>,
-    ) -> Result<MetricBatch, ApiCallError> {
+    ) -> Result<MetricBatch, ApiHandlerError> {
         let mut all = MetricBatch::default();
         for answer in self
             .ask::<_, Option<MetricBatch>>(READ, Arc::new((metrics, span_s)))
@@ -123,7 +123,7 @@ impl MetricHistoryClient {
     ///
     /// # Errors
     /// When most voters do not answer.
-    pub async fn newest(&self, prefix: &str, since_s: u64) -> Result<MetricBatch, ApiCallError> {
+    pub async fn newest(&self, prefix: &str, since_s: u64) -> Result<MetricBatch, ApiHandlerError> {
         let mut all = MetricBatch::default();
         self.ask(NEWEST, Arc::new((prefix.to_owned(), since_s)))
             .await?
@@ -140,7 +140,7 @@ impl MetricHistoryClient {
         &self,
         method: &'static str,
         question: Arc<Q>,
-    ) -> Result<Vec<A>, ApiCallError>
+    ) -> Result<Vec<A>, ApiHandlerError>
     where
         Q: Serialize + Send + Sync + 'static,
         A: DeserializeOwned + Send + 'static,
@@ -168,7 +168,7 @@ impl MetricHistoryClient {
                 return Ok(answers);
             }
         }
-        Err(ApiCallError::Unavailable(format!(
+        Err(ApiHandlerError::Unavailable(format!(
             "The history of metrics is unavailable: {why}"
         )))
     }

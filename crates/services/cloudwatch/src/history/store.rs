@@ -216,7 +216,7 @@ impl MetricStore {
 
 #[cfg(test)]
 mod tests {
-    use quorate_metrics::{DataPointKey, MetricSubject, SampleSummary};
+    use quorate_metrics::{MetricSubject, PeriodAndWriterKey, SampleSummary};
 
     use super::*;
 
@@ -230,7 +230,7 @@ mod tests {
                 metric(name),
                 MetricDataPoints::of(
                     "Count",
-                    DataPointKey { at_s, writer: 1 },
+                    PeriodAndWriterKey { at_s, writer: 1 },
                     SampleSummary::of(1.0, 1.0),
                 ),
             )]

@@ -3,14 +3,14 @@
 mod expression;
 mod label;
 mod math;
-mod metric_data_query;
 mod plan;
+mod query_parameter_types;
 mod search;
 mod statistic;
 
 pub(crate) use math::TimeSeries;
-pub(crate) use metric_data_query::{
+pub(crate) use plan::{QueryPlan, by_period};
+pub(crate) use query_parameter_types::{
     MetricDataQuery, MetricIdentityParameter, MetricStat, check_period,
 };
-pub(crate) use plan::{QueryPlan, by_period};
 pub(crate) use statistic::Statistic;

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use quorate_metrics::{MetricDataPoints, MetricIdentity, SampleSummary};
-use quorate_wire::framework::{ApiCallError, require};
+use quorate_wire::framework::{ApiHandlerError, require};
 
 use crate::errors::invalid_combination;
 use crate::history::MetricHistoryClient;
 use crate::query::expression::MathExpression;
 use crate::query::label::labelled;
 use crate::query::math::{self, MathValue, TimeSeries};
-use crate::query::metric_data_query::MetricDataQuery;
+use crate::query::query_parameter_types::MetricDataQuery;
 use crate::query::search::SearchExpression;
 use crate::query::statistic::Statistic;
 
@@ -61,8 +61,8 @@ pub(crate) fn by_period(
     periods
 }
 
-fn in_expression(id: &str, why: &str) -> ApiCallError {
-    ApiCallError::Invalid(format!("Error in expression '{id}': {why}."))
+fn in_expression(id: &str, why: &str) -> ApiHandlerError {
+    ApiHandlerError::Invalid(format!("Error in expression '{id}': {why}."))
 }
 
 fn search_key(id: &str, arguments: &[MathExpression]) -> String {
@@ -72,7 +72,7 @@ fn search_key(id: &str, arguments: &[MathExpression]) -> String {
 fn search_source(
     query: &MetricDataQuery,
     arguments: &[MathExpression],
-) -> Result<MetricStatisticQuery, ApiCallError> {
+) -> Result<MetricStatisticQuery, ApiHandlerError> {
     let (text, statistic, period_s) = match arguments {
         [MathExpression::Text(text), MathExpression::Text(statistic)] => {
             (text, statistic, query.period.unwrap_or(300))
@@ -100,7 +100,7 @@ fn search_source(
 }
 
 impl QueryPlan {
-    pub(crate) fn new(queries: Vec<MetricDataQuery>) -> Result<QueryPlan, ApiCallError> {
+    pub(crate) fn new(queries: Vec<MetricDataQuery>) -> Result<QueryPlan, ApiHandlerError> {
         require((1..=QUERIES_MAX).contains(&queries.len()), || {
             format!("The collection MetricDataQueries must have 1 to {QUERIES_MAX} members.")
         })?;
@@ -156,7 +156,7 @@ impl QueryPlan {
                     waiting.push((id.clone(), expression));
                 }
                 _ => {
-                    return Err(ApiCallError::Invalid(format!(
+                    return Err(ApiHandlerError::Invalid(format!(
                         "The query {id} must have either MetricStat or Expression."
                     )));
                 }
@@ -184,7 +184,7 @@ impl QueryPlan {
         &self,
         history: &MetricHistoryClient,
         span_s: Range<u64>,
-    ) -> Result<Vec<(&str, TimeSeries)>, ApiCallError> {
+    ) -> Result<Vec<(&str, TimeSeries)>, ApiHandlerError> {
         let mut known = Vec::new();
         if self
             .sources
@@ -228,7 +228,7 @@ impl QueryPlan {
     }
 
     /// A dry run without data, which finds errors in the expressions. Returns the number of result series.
-    pub(crate) fn dry_run(&self) -> Result<usize, ApiCallError> {
+    pub(crate) fn dry_run(&self) -> Result<usize, ApiHandlerError> {
         Ok(QueryEvaluation::blank(self, 0..0).work_out()?.len())
     }
 }
@@ -236,7 +236,7 @@ impl QueryPlan {
 fn in_order(
     mut waiting: Vec<(String, MathExpression)>,
     mut known: BTreeSet<String>,
-) -> Result<Vec<(String, MathExpression)>, ApiCallError> {
+) -> Result<Vec<(String, MathExpression)>, ApiHandlerError> {
     let mut ordered = Vec::new();
     while !waiting.is_empty() {
         let is_known =
@@ -333,7 +333,7 @@ impl<'a> QueryEvaluation<'a> {
         }
     }
 
-    fn work_out(mut self) -> Result<Vec<(&'a str, TimeSeries)>, ApiCallError> {
+    fn work_out(mut self) -> Result<Vec<(&'a str, TimeSeries)>, ApiHandlerError> {
         for (id, expression) in &self.plan.expressions {
             let mut value = self
                 .value(id, expression)
@@ -441,7 +441,7 @@ mod tests {
 
     use super::*;
 
-    fn work_out(expression: &str) -> Result<Vec<f64>, ApiCallError> {
+    fn work_out(expression: &str) -> Result<Vec<f64>, ApiHandlerError> {
         let stat = |id| json!({"Id": id, "ReturnData": false, "MetricStat": {"Metric": {}, "Period": 10, "Stat": "Sum"}});
         let queries = json!([{"Id": "e", "Expression": expression}, {"Id": "two", "Expression": "2", "ReturnData": false}, stat("a"), stat("b")]);
         let plan = QueryPlan::new(serde_json::from_value(queries).unwrap())?;

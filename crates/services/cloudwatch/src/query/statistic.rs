@@ -1,7 +1,7 @@
 //! CloudWatch's statistics, which aggregate the samples of one period.
 
 use quorate_metrics::SampleSummary;
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 
 use crate::errors::invalid_value;
 
@@ -16,7 +16,7 @@ pub(crate) enum Statistic {
 }
 
 impl Statistic {
-    pub(crate) fn parse(name: &str) -> Result<Statistic, ApiCallError> {
+    pub(crate) fn parse(name: &str) -> Result<Statistic, ApiHandlerError> {
         let percent = name
             .strip_prefix(['p', 'P'])
             .and_then(|number| number.parse().ok());

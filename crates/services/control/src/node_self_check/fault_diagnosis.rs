@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::flapping::{FlapDamper, LinkStabilityVerdict, PeerQuorumState};
+use super::flapping::{FlapDamper, LinkStabilityVerdict, OtherVotersStability};
 
 /// The number of consecutive health checks that must agree before a node withdraws from the region or returns. Each takes half a
 /// lease.
@@ -30,7 +30,7 @@ pub(super) enum DetectedHostFault {
 
 /// The state of a node's lease at its last health check round.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) enum OwnLeaseHealth {
+pub(super) enum LeaseStateAtHealthCheck {
     #[default]
     Lapsed,
     Held,
@@ -42,7 +42,7 @@ pub(super) enum OwnLeaseHealth {
 
 /// One voter's answers in one health check round.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct PeerHealthProbeResult {
+pub(super) struct SelfCheckPeerReplies {
     /// Whether the peer reports a fault of its own host; none if it did not answer the small echo request.
     pub(super) has_local_fault: Option<bool>,
     /// Whether the peer's latest reply, in any health check round, reported no local fault.
@@ -53,10 +53,10 @@ pub(super) struct PeerHealthProbeResult {
     /// Whether the peer reported that it cannot connect to this node.
     pub(super) cannot_connect: bool,
     /// The lease state that the peer reported; none without an answer.
-    pub(super) standing: Option<OwnLeaseHealth>,
+    pub(super) standing: Option<LeaseStateAtHealthCheck>,
 }
 
-impl PeerHealthProbeResult {
+impl SelfCheckPeerReplies {
     pub(super) fn is_well(&self) -> bool {
         self.has_local_fault == Some(false) && self.large_call_passed
     }
@@ -64,10 +64,10 @@ impl PeerHealthProbeResult {
 
 pub(super) fn decide_fault(
     local: Option<DetectedHostFault>,
-    peers: &[PeerHealthProbeResult],
+    peers: &[SelfCheckPeerReplies],
 ) -> Option<DetectedHostFault> {
     let all =
-        |holds: fn(&PeerHealthProbeResult) -> bool| !peers.is_empty() && peers.iter().all(holds);
+        |holds: fn(&SelfCheckPeerReplies) -> bool| !peers.is_empty() && peers.iter().all(holds);
     if local.is_some() && all(|peer| peer.has_local_fault == Some(false)) {
         return local;
     }
@@ -85,22 +85,22 @@ pub(super) fn decide_fault(
 
 /// Whether this node has lost its link to a peer and its lease, while the other voters keep theirs. Its engines would not fail over
 /// by themselves, as some of their peers still hear them.
-pub(super) fn is_cut_off(own: OwnLeaseHealth, peers: &[PeerHealthProbeResult]) -> bool {
-    own == OwnLeaseHealth::Lapsed
+pub(super) fn is_cut_off(own: LeaseStateAtHealthCheck, peers: &[SelfCheckPeerReplies]) -> bool {
+    own == LeaseStateAtHealthCheck::Lapsed
         && peers.iter().any(|peer| peer.has_local_fault.is_none())
         && peers
             .iter()
-            .any(|peer| peer.standing >= Some(OwnLeaseHealth::HeldWithPeer))
+            .any(|peer| peer.standing >= Some(LeaseStateAtHealthCheck::HeldWithPeer))
 }
 
 pub(super) fn link_fault(
     flaps: &mut FlapDamper,
-    peers: &[PeerHealthProbeResult],
+    peers: &[SelfCheckPeerReplies],
 ) -> Option<DetectedHostFault> {
     let peers = match peers.iter().filter_map(|peer| peer.standing).max() {
-        None => PeerQuorumState::Silent,
-        Some(OwnLeaseHealth::Steady) => PeerQuorumState::Steady,
-        Some(_) => PeerQuorumState::Unsteady,
+        None => OtherVotersStability::Silent,
+        Some(LeaseStateAtHealthCheck::Steady) => OtherVotersStability::Steady,
+        Some(_) => OtherVotersStability::Unsteady,
     };
     match flaps.note(peers) {
         LinkStabilityVerdict::Usable => None,
@@ -112,16 +112,16 @@ pub(super) fn link_fault(
 pub(super) fn standing_of(
     is_held: bool,
     flaps: &FlapDamper,
-    peers: &[PeerHealthProbeResult],
-) -> OwnLeaseHealth {
+    peers: &[SelfCheckPeerReplies],
+) -> LeaseStateAtHealthCheck {
     let has_peer = peers
         .iter()
-        .any(|peer| peer.standing >= Some(OwnLeaseHealth::Held));
+        .any(|peer| peer.standing >= Some(LeaseStateAtHealthCheck::Held));
     match (is_held, has_peer) {
-        (false, _) => OwnLeaseHealth::Lapsed,
-        (true, false) => OwnLeaseHealth::Held,
-        (true, true) if flaps.had_outage() => OwnLeaseHealth::HeldWithPeer,
-        (true, true) => OwnLeaseHealth::Steady,
+        (false, _) => LeaseStateAtHealthCheck::Lapsed,
+        (true, false) => LeaseStateAtHealthCheck::Held,
+        (true, true) if flaps.had_outage() => LeaseStateAtHealthCheck::HeldWithPeer,
+        (true, true) => LeaseStateAtHealthCheck::Steady,
     }
 }
 
@@ -154,28 +154,28 @@ impl FaultDebouncer {
 mod tests {
     use super::*;
 
-    const WELL: PeerHealthProbeResult = PeerHealthProbeResult {
+    const WELL: SelfCheckPeerReplies = SelfCheckPeerReplies {
         has_local_fault: Some(false),
         was_healthy: true,
         is_slow: false,
         large_call_passed: true,
         cannot_connect: false,
-        standing: Some(OwnLeaseHealth::Lapsed),
+        standing: Some(LeaseStateAtHealthCheck::Lapsed),
     };
-    const STALLED: PeerHealthProbeResult = PeerHealthProbeResult {
+    const STALLED: SelfCheckPeerReplies = SelfCheckPeerReplies {
         has_local_fault: Some(true),
         was_healthy: false,
         ..WELL
     };
-    const SMALL_ONLY: PeerHealthProbeResult = PeerHealthProbeResult {
+    const SMALL_ONLY: SelfCheckPeerReplies = SelfCheckPeerReplies {
         large_call_passed: false,
         ..WELL
     };
-    const LOCKED_OUT: PeerHealthProbeResult = PeerHealthProbeResult {
+    const LOCKED_OUT: SelfCheckPeerReplies = SelfCheckPeerReplies {
         cannot_connect: true,
         ..WELL
     };
-    const SILENT: PeerHealthProbeResult = PeerHealthProbeResult {
+    const SILENT: SelfCheckPeerReplies = SelfCheckPeerReplies {
         has_local_fault: None,
         ..SMALL_ONLY
     };
@@ -222,11 +222,11 @@ mod tests {
             decide_fault(
                 lossy,
                 &[
-                    PeerHealthProbeResult {
+                    SelfCheckPeerReplies {
                         was_healthy: false,
                         ..LOCKED_OUT
                     },
-                    PeerHealthProbeResult {
+                    SelfCheckPeerReplies {
                         cannot_connect: true,
                         ..STALLED
                     }
@@ -246,20 +246,29 @@ mod tests {
 
     #[test]
     fn a_node_behind_a_cut_link_withdraws_only_if_the_others_do_without_it() {
-        let peer = |standing| PeerHealthProbeResult {
+        let peer = |standing| SelfCheckPeerReplies {
             standing: Some(standing),
             ..WELL
         };
-        let with_peer = peer(OwnLeaseHealth::HeldWithPeer);
-        assert!(is_cut_off(OwnLeaseHealth::Lapsed, &[SILENT, with_peer]));
-        assert!(!is_cut_off(OwnLeaseHealth::Held, &[SILENT, with_peer]));
+        let with_peer = peer(LeaseStateAtHealthCheck::HeldWithPeer);
+        assert!(is_cut_off(
+            LeaseStateAtHealthCheck::Lapsed,
+            &[SILENT, with_peer]
+        ));
+        assert!(!is_cut_off(
+            LeaseStateAtHealthCheck::Held,
+            &[SILENT, with_peer]
+        ));
         // The silent peer is dead, so this node is not the one that is cut off.
         assert!(!is_cut_off(
-            OwnLeaseHealth::Lapsed,
-            &[SILENT, peer(OwnLeaseHealth::Held)]
+            LeaseStateAtHealthCheck::Lapsed,
+            &[SILENT, peer(LeaseStateAtHealthCheck::Held)]
         ));
         // The node is no longer cut off once its network link is back. It lacks a lease only because it has withdrawn from the
         // region.
-        assert!(!is_cut_off(OwnLeaseHealth::Lapsed, &[with_peer, with_peer]));
+        assert!(!is_cut_off(
+            LeaseStateAtHealthCheck::Lapsed,
+            &[with_peer, with_peer]
+        ));
     }
 }

@@ -7,7 +7,7 @@ const STEADY_ROUNDS: u32 = 6;
 
 /// The other voters' state in one round of the health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum PeerQuorumState {
+pub(super) enum OtherVotersStability {
     /// No other voter of the catalog answered this round of the health check.
     Silent,
     /// The catalog's other voters have a quorum without this node, and had no outage.
@@ -36,8 +36,8 @@ pub(super) struct FlapDamper {
 
 impl FlapDamper {
     /// Records a health check round, and returns the verdict on the link.
-    pub(super) fn note(&mut self, peers: PeerQuorumState) -> LinkStabilityVerdict {
-        if peers == PeerQuorumState::Silent {
+    pub(super) fn note(&mut self, peers: OtherVotersStability) -> LinkStabilityVerdict {
+        if peers == OtherVotersStability::Silent {
             self.outages += u32::from(self.answered_rounds > 0);
             self.answered_rounds = 0;
         } else if self.answered_rounds < STEADY_ROUNDS {
@@ -47,15 +47,15 @@ impl FlapDamper {
         }
         self.link = match (peers, self.link) {
             _ if self.outages < 2 => LinkStabilityVerdict::Usable,
-            (PeerQuorumState::Unsteady, _)
-            | (PeerQuorumState::Steady, LinkStabilityVerdict::Usable) => {
+            (OtherVotersStability::Unsteady, _)
+            | (OtherVotersStability::Steady, LinkStabilityVerdict::Usable) => {
                 LinkStabilityVerdict::Usable
             }
-            (PeerQuorumState::Steady, _)
-            | (PeerQuorumState::Silent, LinkStabilityVerdict::Flapping) => {
+            (OtherVotersStability::Steady, _)
+            | (OtherVotersStability::Silent, LinkStabilityVerdict::Flapping) => {
                 LinkStabilityVerdict::Flapping
             }
-            (PeerQuorumState::Silent, _) => LinkStabilityVerdict::Suspect,
+            (OtherVotersStability::Silent, _) => LinkStabilityVerdict::Suspect,
         };
         self.link
     }
@@ -74,9 +74,9 @@ mod tests {
     fn verdicts(rounds: &str) -> String {
         let mut watch = FlapDamper::default();
         let peers = rounds.chars().map(|round| match round {
-            '.' => PeerQuorumState::Silent,
-            's' => PeerQuorumState::Steady,
-            _ => PeerQuorumState::Unsteady,
+            '.' => OtherVotersStability::Silent,
+            's' => OtherVotersStability::Steady,
+            _ => OtherVotersStability::Unsteady,
         });
         peers
             .map(|peers| match watch.note(peers) {

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_wire::framework::{ApiCallError, TrackedParameter, date, require};
+use quorate_wire::framework::{ApiHandlerError, TrackedParameter, date, require};
 use serde_json::{Value, json};
 
 use super::model::Input;
@@ -35,7 +35,10 @@ fn patterns(criteria: &Value) -> Option<Vec<String>> {
     }
 }
 
-pub(super) fn apply(input: &Input, mapping: &mut EventSourceMapping) -> Result<(), ApiCallError> {
+pub(super) fn apply(
+    input: &Input,
+    mapping: &mut EventSourceMapping,
+) -> Result<(), ApiHandlerError> {
     let limit =
         |member: &TrackedParameter<i64>, range: RangeInclusive<u64>, before| match member.get() {
             None => Ok(before),
@@ -80,7 +83,7 @@ pub(super) fn apply(input: &Input, mapping: &mut EventSourceMapping) -> Result<(
     }
     if let Some(criteria) = input.filter_criteria.get() {
         mapping.filters = patterns(criteria)
-            .ok_or_else(|| ApiCallError::Invalid("Invalid filter pattern definition.".into()))?;
+            .ok_or_else(|| ApiHandlerError::Invalid("Invalid filter pattern definition.".into()))?;
     }
     if let Some(config) = input.destination_config.get() {
         mapping.on_failure = config["OnFailure"]["Destination"]

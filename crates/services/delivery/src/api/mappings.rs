@@ -6,10 +6,10 @@ use quorate_base::UnixMillis;
 use quorate_control::{Catalog, StoredRecord, Txn};
 use quorate_sdk::{ApiError, RegionApiClient, new_uuid};
 use quorate_wire::call_permissions::{
-    OwnerDataToFetch, RequiredPermission, ServiceRole, ServiceRoleExemption, condition_keys,
+    OwnerDataToFetch, PermissionViaServiceRole, RequiredPermission, ServiceRole, condition_keys,
 };
 use quorate_wire::framework::{
-    ApiCallError, OperationResult, TagChange, TokenPageRequest, require,
+    ApiHandlerError, OperationResult, TagChange, TokenPageRequest, require,
 };
 use quorate_wire::model::OperationEnum;
 use serde_json::{Value, json};
@@ -29,11 +29,11 @@ pub(super) struct MappingApiRequest<'a> {
     pub(super) input: &'a Input,
 }
 
-fn refusal(error: ApiError) -> ApiCallError {
+fn refusal(error: ApiError) -> ApiHandlerError {
     if error.is_transient() {
-        ApiCallError::Unavailable(error.to_string())
+        ApiHandlerError::Unavailable(error.to_string())
     } else {
-        ApiCallError::Invalid(error.to_string())
+        ApiHandlerError::Invalid(error.to_string())
     }
 }
 
@@ -67,7 +67,7 @@ impl MappingApiRequest<'_> {
         ))
     }
 
-    fn tags(&self) -> Result<TagChange<'_>, ApiCallError> {
+    fn tags(&self) -> Result<TagChange<'_>, ApiHandlerError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
@@ -75,7 +75,7 @@ impl MappingApiRequest<'_> {
     fn changed(
         &self,
         before: Option<EventSourceMapping>,
-    ) -> Result<EventSourceMapping, ApiCallError> {
+    ) -> Result<EventSourceMapping, ApiHandlerError> {
         let mut mapping = before.unwrap_or_else(|| EventSourceMapping {
             stream_arn: self.input.event_source_arn.cloned().unwrap_or_default(),
             access_key: self.client.actor.access_key.clone(),
@@ -95,7 +95,7 @@ impl MappingApiRequest<'_> {
     pub(super) async fn needs(
         &self,
         operation: Op,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let before = self
             .catalog
             .read::<EventSourceMapping>(self.uuid())
@@ -121,7 +121,7 @@ impl MappingApiRequest<'_> {
         {
             let mapping = self.changed(before)?;
             let role = self.function_role(&mapping.function_arn).await;
-            let by_role = role.clone().map(ServiceRoleExemption::IfAllowed);
+            let by_role = role.clone().map(PermissionViaServiceRole::IfAllowed);
             needs.push(
                 RequiredPermission::new("dynamodb:GetRecords", mapping.stream_arn)
                     .looked_up(OwnerDataToFetch::Data)
@@ -129,7 +129,7 @@ impl MappingApiRequest<'_> {
             );
             needs.push(
                 RequiredPermission::new("lambda:InvokeFunction", mapping.function_arn)
-                    .delegated(role.map(ServiceRoleExemption::Always)),
+                    .delegated(role.map(PermissionViaServiceRole::Always)),
             );
             needs.extend(mapping.on_failure.and_then(|arn| {
                 Some(
@@ -168,7 +168,7 @@ impl MappingApiRequest<'_> {
         let found = self.catalog.read::<EventSourceMapping>(self.uuid()).await?;
         let stored = || {
             found.clone().ok_or_else(|| {
-                ApiCallError::NotFound("The resource you requested does not exist.".into())
+                ApiHandlerError::NotFound("The resource you requested does not exist.".into())
             })
         };
         match operation {
@@ -199,7 +199,7 @@ impl MappingApiRequest<'_> {
         }
     }
 
-    async fn check_function(&self) -> Result<(), ApiCallError> {
+    async fn check_function(&self) -> Result<(), ApiHandlerError> {
         let Some(name) = self.input.function_name.non_empty() else {
             return Ok(());
         };
@@ -218,7 +218,7 @@ impl MappingApiRequest<'_> {
 
     async fn create(&self) -> OperationResult {
         if !self.client.endpoints.forwards("lambda") {
-            return Err(ApiCallError::NotOffered("functions to invoke".into()));
+            return Err(ApiHandlerError::NotOffered("functions to invoke".into()));
         }
         self.input.function_name.required_text()?;
         require(
@@ -246,7 +246,7 @@ impl MappingApiRequest<'_> {
             it.record.stream_arn == mapping.stream_arn
                 && it.record.function_arn == mapping.function_arn
         }) {
-            return Err(ApiCallError::Conflict(format!(
+            return Err(ApiHandlerError::Conflict(format!(
                 "The event source and the function are already mapped. Update or delete the mapping with UUID {}",
                 twin.id
             )));

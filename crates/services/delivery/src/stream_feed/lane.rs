@@ -4,11 +4,11 @@ use quorate_sdk::ApiError;
 use tokio::time::sleep;
 
 use crate::model::ShardPosition;
-use crate::stream_feed::{StreamFeed, backoff};
+use crate::stream_feed::{StreamConsumerContext, backoff};
 
 #[derive(Clone, Copy)]
 pub(crate) struct ShardLaneWorker<'a> {
-    pub(crate) feed: &'a StreamFeed<'a>,
+    pub(crate) feed: &'a StreamConsumerContext<'a>,
     /// Empty while the lane lists the stream's shards.
     pub(crate) shard: &'a str,
     pub(crate) index: usize,

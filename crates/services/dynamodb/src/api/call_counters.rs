@@ -73,11 +73,11 @@ pub const BOUNDS_US: [u64; 12] = [
 /// Each API operation's request counts and latencies since the process started.
 #[derive(Debug)]
 pub struct ApiCallCounters {
-    operations: Vec<OperationCounters>,
+    operations: Vec<PerOperationCallCounters>,
 }
 
 #[derive(Debug, Default)]
-struct OperationCounters {
+struct PerOperationCallCounters {
     statuses: [AtomicU64; STATUSES.len()],
     /// Calls in each bucket of the histogram; the last one has no upper bound.
     buckets: [AtomicU64; BOUNDS_US.len() + 1],
@@ -104,7 +104,7 @@ impl Default for ApiCallCounters {
         ApiCallCounters {
             operations: OPERATIONS
                 .iter()
-                .map(|_| OperationCounters::default())
+                .map(|_| PerOperationCallCounters::default())
                 .collect(),
         }
     }
@@ -140,7 +140,7 @@ impl ApiCallCounters {
     }
 }
 
-impl OperationCounters {
+impl PerOperationCallCounters {
     fn counts(&self, operation: &'static str) -> OperationCountsSnapshot {
         let mut count = 0;
         let mut within = Vec::with_capacity(BOUNDS_US.len());

@@ -8,7 +8,7 @@ use quorate_control::{Catalog, CrossRegionCaller, View};
 use crate::api::table_statistics::TableStatsSource;
 use crate::api::usage_metrics::UsageMetrics;
 use crate::routing::PartitionClient;
-use crate::throttle::GatewayCapacityCache;
+use crate::throttle::GatewayPrefetchedCapacity;
 
 /// The API's dependencies in one region.
 pub struct DynamoDbRegion {
@@ -23,7 +23,7 @@ pub struct DynamoDbRegion {
     /// The source of the item counts and sizes of the region's tables.
     pub figures: Arc<dyn TableStatsSource>,
     /// The throttling state of the region's tables.
-    pub limits: GatewayCapacityCache,
+    pub limits: GatewayPrefetchedCapacity,
     /// The region's CloudWatch metrics.
     pub usage: Arc<UsageMetrics>,
     /// Whether auto scaling manages the write capacity of a table, or of its index with this name.

@@ -10,7 +10,8 @@ use http::{HeaderMap, Response, StatusCode};
 use quorate_base::RegionName;
 use quorate_wire::call_permissions::AllowedResources;
 use quorate_wire::call_permissions::{
-    AuditedOperation, PermissionsFuture, RequiredContextLevel, RequiredPermission, target_operation,
+    AuditedOperation, RequiredContextLevel, RequiredPermission, RequiredPermissionsFuture,
+    target_operation,
 };
 use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::model::OperationEnum;
@@ -240,7 +241,7 @@ impl AwsService for DynamoDbService {
         &'a self,
         call: &'a AuthenticatedApiCall,
         depth: RequiredContextLevel,
-    ) -> PermissionsFuture<'a> {
+    ) -> RequiredPermissionsFuture<'a> {
         let needs = self
             .needs_of(call, depth)
             .map_err(|error| ApiRequestRejection {

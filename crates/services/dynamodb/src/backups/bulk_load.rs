@@ -15,14 +15,14 @@ use futures_util::future::join_all;
 
 use quorate_base::NodeId;
 use quorate_control::{CatalogError, NodeRecord, StoredRecord, Txn, retry};
-use quorate_dynamo_store::BulkLoadRows;
+use quorate_dynamo_store::SortedBulkLoadRows;
 
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::messages::{BulkLoadMessage, SEED};
-use crate::model::partition_spec::spec_of;
+use crate::model::partition_spec_conversion::spec_of;
 use crate::model::{
-    HashRange, IndexBackfillState, IndexNumber, NodeFolderAndFeatures, PartitionNumber,
+    DynamoDbNodeRecord, HashRange, IndexBackfillState, IndexNumber, PartitionNumber,
     PartitionRecord, PartitionState, TableNumber, TableNumberCounters, TableRecord,
 };
 use crate::routing::PartitionCallError;
@@ -37,7 +37,7 @@ const SEEDED_BYTES_MIN: u64 = 8 << 20;
 
 /// The kind of object that a bulk load fills: a new table or a new GSI.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum BulkLoadKind {
+pub(super) enum BulkLoadTargetKind {
     /// The bulk load fills a table that is being created, with its indexes. Each attempt allocates a new internal table number,
     /// which the table then takes.
     Table,
@@ -46,22 +46,24 @@ pub(super) enum BulkLoadKind {
     Index(IndexNumber),
 }
 
-impl BulkLoadKind {
+impl BulkLoadTargetKind {
     fn number_successor(self, successor: &mut PartitionRecord, number: TableNumber) {
         match self {
-            BulkLoadKind::Table => successor.table = number,
-            BulkLoadKind::Index(_) => successor.stored_under = Some(number),
+            BulkLoadTargetKind::Table => successor.table = number,
+            BulkLoadTargetKind::Index(_) => successor.stored_under = Some(number),
         }
     }
 
     /// Updates the table's record for the swap to the bulk-loaded partitions. False if the table no longer waits for this load.
     fn reach(self, table: &mut TableRecord, number: TableNumber) -> bool {
         match self {
-            BulkLoadKind::Table => {
+            BulkLoadTargetKind::Table => {
                 table.number = number;
                 table.filling.is_some()
             }
-            BulkLoadKind::Index(index) => table.end_seeding(index, IndexBackfillState::Seeded),
+            BulkLoadTargetKind::Index(index) => {
+                table.end_seeding(index, IndexBackfillState::Seeded)
+            }
         }
     }
 }
@@ -79,7 +81,7 @@ pub(super) fn supported_by_all<'n>(
         let home = site
             .catalog
             .view()
-            .read::<NodeFolderAndFeatures>(node.as_str())?;
+            .read::<DynamoDbNodeRecord>(node.as_str())?;
         if !home.is_some_and(|home| home.record.takes_seeds) {
             return Ok(false);
         }
@@ -91,9 +93,9 @@ pub(super) fn supported_by_all<'n>(
 pub(super) async fn seed(
     site: &BackupJobContext,
     table: &StoredRecord<TableRecord>,
-    goal: BulkLoadKind,
+    goal: BulkLoadTargetKind,
     mut partitions: Vec<StoredRecord<PartitionRecord>>,
-    mut seeds: BulkLoadRows,
+    mut seeds: SortedBulkLoadRows,
 ) -> Result<(), BackupJobError> {
     tracing::info!(table = table.id, ?goal, "a table is being seeded");
     let number = allocate_numbers(site, TableNumberCounters::next_table).await?;
@@ -222,7 +224,7 @@ fn successor(old: &StoredRecord<PartitionRecord>, range: HashRange) -> Partition
 async fn swap(
     site: &BackupJobContext,
     table: &StoredRecord<TableRecord>,
-    (goal, number): (BulkLoadKind, TableNumber),
+    (goal, number): (BulkLoadTargetKind, TableNumber),
     old: &[StoredRecord<PartitionRecord>],
     successors: &[(PartitionNumber, PartitionRecord)],
 ) -> Result<(), BackupJobError> {

@@ -17,7 +17,7 @@ pub(super) enum BackupJobError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
-    Neighbour(#[from] quorate_neighbours::NeighbourError),
+    Neighbour(#[from] quorate_neighbours::CrossRegionCallError),
     #[error("a file of the backup cannot be written or read: {0}")]
     Io(#[from] std::io::Error),
     #[error("the node that leads the catalog has no archive")]

@@ -5,17 +5,17 @@
 
 mod archiver;
 mod bulk_load;
-pub(crate) mod cross_region_restore;
 mod error;
 mod export;
 mod export_import;
 mod file_format;
 mod import;
 mod job_context;
-mod new_gsi_backfill;
+mod live_gsi_seeding;
 mod raft_loader;
 mod reader;
 mod record_updates;
+pub(crate) mod remote_restore_source;
 mod restore;
 mod scheduler;
 mod table_fill;

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use quorate_control::StoredRecord;
 use quorate_dynamo_lang::item_bytes;
 use quorate_dynamo_lang::key_codec::hash_position;
-use quorate_dynamo_store::{BulkLoadRows, WriteOp};
+use quorate_dynamo_store::{SortedBulkLoadRows, WriteOp};
 
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub(super) async fn load(
     site: &BackupJobContext,
     table: &StoredRecord<TableRecord>,
-    mut items: BulkLoadRows,
+    mut items: SortedBulkLoadRows,
 ) -> Result<(), BackupJobError> {
     while let Some(mut batch) = next_batch(&mut items)? {
         let deadline = Instant::now() + BATCH_WAIT;
@@ -45,7 +45,7 @@ pub(super) async fn load(
     Ok(())
 }
 
-fn next_batch(items: &mut BulkLoadRows) -> Result<Option<Vec<WriteOp>>, BackupJobError> {
+fn next_batch(items: &mut SortedBulkLoadRows) -> Result<Option<Vec<WriteOp>>, BackupJobError> {
     let mut batch = Vec::new();
     let mut bytes = 0;
     while batch.len() < BATCH_ITEMS_MAX

@@ -37,7 +37,7 @@ impl<'a> BackupReader<'a> {
         let backup = loop {
             let backup: Option<TableBackupRecord> = match &far {
                 Some(far) => {
-                    far.ask(super::cross_region_restore::BACKUP, &of.backup)
+                    far.ask(super::remote_restore_source::BACKUP, &of.backup)
                         .await?
                 }
                 None => site

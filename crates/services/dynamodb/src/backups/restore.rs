@@ -11,7 +11,7 @@ use crate::backups::job_context::BackupJobContext;
 use crate::backups::reader::BackupReader;
 use crate::backups::table_fill::NewTableLoader;
 use crate::model::{
-    BackupRestorePoint, FailedRestore, NewTableDataSource, SettingsToReenable, TableRecord,
+    BackupRestorePoint, FailedRestore, NewTableDataSource, PostDisasterTableSettings, TableRecord,
     TableStatus,
 };
 
@@ -111,7 +111,7 @@ async fn resume(
     site: &BackupJobContext,
     name: &str,
     table_id: &str,
-    resumed: &SettingsToReenable,
+    resumed: &PostDisasterTableSettings,
 ) -> Result<(), BackupJobError> {
     let table = site.catalog.read::<TableRecord>(name).await?;
     let table = table.filter(|t| t.record.table_id == table_id && t.record.filling.is_some());

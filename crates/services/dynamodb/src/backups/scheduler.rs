@@ -21,7 +21,7 @@ use quorate_control::{
 
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
-use crate::backups::{archiver, export_import, new_gsi_backfill, restore};
+use crate::backups::{archiver, export_import, live_gsi_seeding, restore};
 use crate::messages::FILLS;
 use crate::model::{
     BackupState, ExportImportRecord, ExportOrImport, IndexNumber, NewTableDataSource,
@@ -107,7 +107,7 @@ impl BackupJobKey {
             BackupJobKey::Import(id) | BackupJobKey::Export(id) => {
                 export_import::step(site, id).await
             }
-            BackupJobKey::Index(name, index) => new_gsi_backfill::step(site, name, *index).await,
+            BackupJobKey::Index(name, index) => live_gsi_seeding::step(site, name, *index).await,
         }
     }
 }
@@ -129,13 +129,13 @@ async fn runs_elsewhere(site: &BackupJobContext, fill: &String) -> Result<bool, 
 }
 
 #[derive(Default)]
-struct BackupJobRecords {
+struct BackupSchedulerRecordCache {
     tables: DecodedTableCache<TableRecord>,
     backups: DecodedTableCache<TableBackupRecord>,
     transfers: DecodedTableCache<ExportImportRecord>,
 }
 
-impl BackupJobRecords {
+impl BackupSchedulerRecordCache {
     fn due(&mut self, view: &View) -> Result<Vec<BackupJobKey>, CatalogError> {
         self.tables.refresh(view)?;
         self.backups.refresh(view)?;
@@ -197,7 +197,7 @@ pub fn run_backups(voter: Arc<CatalogReplica>, site: BackupJobContext) -> BoxedF
         }
         let site = Arc::new(site);
         let mut wakeup = site.catalog.view().watch(&[String::from("dynamodb/")]);
-        let mut records = BackupJobRecords::default();
+        let mut records = BackupSchedulerRecordCache::default();
         let mut steps = BTreeMap::new();
         loop {
             wakeup.mark_unchanged();

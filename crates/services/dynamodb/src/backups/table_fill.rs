@@ -12,7 +12,7 @@ use quorate_dynamo_store::{PartitionSpec, UnsortedBulkLoadItems};
 use crate::backups::error::BackupJobError;
 use crate::backups::job_context::BackupJobContext;
 use crate::backups::{bulk_load, raft_loader};
-use crate::model::partition_spec::spec_of;
+use crate::model::partition_spec_conversion::spec_of;
 use crate::model::{IndexNumber, PartitionRecord, PartitionState, TableRecord};
 use crate::routing::PartitionCallError;
 
@@ -74,7 +74,7 @@ impl<'a> NewTableLoader<'a> {
         bulk_load::seed(
             site,
             &table,
-            bulk_load::BulkLoadKind::Table,
+            bulk_load::BulkLoadTargetKind::Table,
             partitions,
             seeds,
         )

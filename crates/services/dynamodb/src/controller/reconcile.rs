@@ -15,8 +15,8 @@ use crate::controller::replica_replacement::{
 };
 use crate::controller::tables::decide_table;
 use crate::model::{
-    DataFolderId, NodeFolderAndFeatures, PartitionRecord, TableNumberCounters, TableRecord,
-    TtlStatus, is_deleted,
+    DataFolderId, DynamoDbNodeRecord, PartitionRecord, TableNumberCounters, TableRecord, TtlStatus,
+    is_deleted,
 };
 
 /// The table controller's longest polling interval. Node leases expire without a notification, and some table changes wait for a
@@ -40,7 +40,7 @@ pub struct TableController {
     config: ControllerConfig,
     tables: DecodedTableCache<TableRecord>,
     partitions: DecodedTableCache<PartitionRecord>,
-    homes: DecodedTableCache<NodeFolderAndFeatures>,
+    homes: DecodedTableCache<DynamoDbNodeRecord>,
     /// The nodes' liveness at the controller's last poll, if that found no work. Polls are then skipped until something changes.
     /// None after a poll that made a change.
     settled: Option<ObservedNodes>,

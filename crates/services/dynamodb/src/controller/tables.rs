@@ -18,7 +18,7 @@ use quorate_control::{StoredRecord, Txn};
 
 use crate::controller::placement::{ReplicaPlacer, partition_count};
 use crate::model::{
-    GlobalSecondaryIndexSpec, HashRange, IndexNumber, IndexStatus, PartitionRecord, PartitionState,
+    GsiCatalogDefinition, HashRange, IndexNumber, IndexStatus, PartitionRecord, PartitionState,
     TableNumberCounters, TableOrIndexThroughput, TableRecord, TableStatus, TtlStatus, deleted_id,
     is_deleted,
 };
@@ -223,7 +223,7 @@ impl TablePlanner<'_> {
             }
         }
         if !gone.is_empty() {
-            let stays = |index: &GlobalSecondaryIndexSpec| !gone.contains(&index.number);
+            let stays = |index: &GsiCatalogDefinition| !gone.contains(&index.number);
             self.record.global_indexes.retain(stays);
             self.record.prune_attributes();
         }
@@ -234,7 +234,7 @@ impl TablePlanner<'_> {
     }
 
     /// Advances the creation of a GSI. Returns whether the table must stay `UPDATING`, which it need not during the backfill.
-    fn fill(&mut self, at: usize, index: &GlobalSecondaryIndexSpec) -> bool {
+    fn fill(&mut self, at: usize, index: &GsiCatalogDefinition) -> bool {
         if !self.serves_or_place(index.number, &index.throughput) {
             return true;
         }
@@ -252,7 +252,7 @@ impl TablePlanner<'_> {
     }
 
     /// Removes the partitions of an index. Whether there were any.
-    fn remove_index(&mut self, index: &GlobalSecondaryIndexSpec) -> bool {
+    fn remove_index(&mut self, index: &GsiCatalogDefinition) -> bool {
         let partitions = of_index(self.partitions, index.number).cloned();
         let before = self.changes.len();
         self.changes

@@ -10,13 +10,13 @@ use tokio_util::task::AbortOnDropHandle;
 use quorate_base::BoxedFuture;
 use quorate_control::{CatalogReplica, DecodedTableCache, RegionLinkError, key_of, next_tick};
 use quorate_dynamo_global::{
-    GossipIo, GossipPollResult, OutboundReplicationProgress, RegionalReplicas, ReplicaLifecycle,
-    ReplicationError, TableMembership, TombstonePurgeGossipState,
+    GossipIo, GossipPollResult, OutboundReplicationProgress, ReplicaLifecycle,
+    ReplicaMembershipMap, ReplicationError, TableMembership, TombstonePurgeGossipState,
 };
 use quorate_dynamo_store::{HybridTime, RegionalReplicaId};
 
 use crate::global_tables::context::{GlobalTableContext, no_member};
-use crate::global_tables::messages::{GlobalTableGossipResponse, JsonEncodedCatalogRecord, VISIT};
+use crate::global_tables::messages::{CatalogRecordRpcWrapper, GlobalTableGossipResponse, VISIT};
 use crate::model::{GlobalTableMembersAndSettings, TableRecord};
 
 /// The longest interval between checks of the catalog's leadership.
@@ -109,7 +109,10 @@ impl GlobalTableGossiper {
 }
 
 impl GossipIo for GlobalTableGossiper {
-    async fn merge(&self, members: &RegionalReplicas) -> Result<TableMembership, ReplicationError> {
+    async fn merge(
+        &self,
+        members: &ReplicaMembershipMap,
+    ) -> Result<TableMembership, ReplicationError> {
         let table = self
             .region
             .change(&self.name, self.own, |global| global.group.merge(members))
@@ -136,7 +139,7 @@ impl GossipIo for GlobalTableGossiper {
         let visited: Result<GlobalTableGossipResponse, ReplicationError> = match self
             .region
             .links
-            .call(region, VISIT, &(address, JsonEncodedCatalogRecord(table)))
+            .call(region, VISIT, &(address, CatalogRecordRpcWrapper(table)))
             .await
         {
             Err(RegionLinkError::GivenUp(_)) => {
@@ -146,7 +149,7 @@ impl GossipIo for GlobalTableGossiper {
             }
             called => called.map_err(ReplicationError::unavailable)?,
         };
-        let Some((JsonEncodedCatalogRecord(reported), standing)) = visited? else {
+        let Some((CatalogRecordRpcWrapper(reported), standing)) = visited? else {
             return Ok(GossipPollResult::Absent);
         };
         self.region

@@ -37,19 +37,19 @@ pub(super) struct CrossRegionMessageHeader {
 /// A gossip request: the receiver's address, and the sender's table record.
 pub(super) type GlobalTableGossipRequest = (
     CrossRegionMessageHeader,
-    JsonEncodedCatalogRecord<TableRecord>,
+    CatalogRecordRpcWrapper<TableRecord>,
 );
 /// The reply to a gossip request: the receiver's global table state, and its replication progress if known. None if the receiving
 /// region does not have the addressed replica.
 pub(super) type GlobalTableGossipResponse = Option<(
-    JsonEncodedCatalogRecord<GlobalTableMembersAndSettings>,
+    CatalogRecordRpcWrapper<GlobalTableMembersAndSettings>,
     Option<OutboundReplicationProgress>,
 )>;
 
 /// Sends a catalog record as JSON. Records omit empty fields, which the RPC encoding does not support.
-pub(super) struct JsonEncodedCatalogRecord<T>(pub(super) T);
+pub(super) struct CatalogRecordRpcWrapper<T>(pub(super) T);
 
-impl<T: Serialize> Serialize for JsonEncodedCatalogRecord<T> {
+impl<T: Serialize> Serialize for CatalogRecordRpcWrapper<T> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         serde_json::to_string(&self.0)
             .map_err(S::Error::custom)?
@@ -57,10 +57,10 @@ impl<T: Serialize> Serialize for JsonEncodedCatalogRecord<T> {
     }
 }
 
-impl<'de, T: DeserializeOwned> Deserialize<'de> for JsonEncodedCatalogRecord<T> {
+impl<'de, T: DeserializeOwned> Deserialize<'de> for CatalogRecordRpcWrapper<T> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         serde_json::from_str(&String::deserialize(from)?)
-            .map(JsonEncodedCatalogRecord)
+            .map(CatalogRecordRpcWrapper)
             .map_err(D::Error::custom)
     }
 }

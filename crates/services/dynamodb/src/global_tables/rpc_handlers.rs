@@ -11,8 +11,8 @@ use quorate_region::transport::RpcRouter;
 
 use crate::global_tables::context::{GlobalTableContext, no_member};
 use crate::global_tables::messages::{
-    ASK, CrossRegionMessageHeader, GlobalTableGossipRequest, GlobalTableGossipResponse,
-    JsonEncodedCatalogRecord, POLL, RemoteReplicaUpdateFacts, VISIT,
+    ASK, CatalogRecordRpcWrapper, CrossRegionMessageHeader, GlobalTableGossipRequest,
+    GlobalTableGossipResponse, POLL, RemoteReplicaUpdateFacts, VISIT,
 };
 use crate::model::{TableNumberCounters, TableRecord};
 
@@ -73,7 +73,7 @@ impl GlobalTableContext {
 
     async fn receive(
         self: Arc<Self>,
-        (address, JsonEncodedCatalogRecord(visitor)): GlobalTableGossipRequest,
+        (address, CatalogRecordRpcWrapper(visitor)): GlobalTableGossipRequest,
     ) -> Result<GlobalTableGossipResponse, ReplicationError> {
         let reported = visitor.global.as_ref().ok_or_else(no_member)?;
         if !retry(|| self.has_or_creates(&address, &visitor))
@@ -106,7 +106,7 @@ impl GlobalTableContext {
             |error| tracing::debug!(table = own.id, %error, "the state of a global table's replica could not be fetched"),
         );
         Ok(Some((
-            JsonEncodedCatalogRecord(global.clone()),
+            CatalogRecordRpcWrapper(global.clone()),
             standing.ok(),
         )))
     }

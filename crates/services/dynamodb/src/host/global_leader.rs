@@ -13,8 +13,8 @@ use quorate_dynamo_global::{
     ReplicationRequest, SendProgressByPeer, StrongWriteOutcome,
 };
 use quorate_dynamo_store::{
-    GlobalReplicationConfig, GlobalTableEffect, HashRange, HashedItemKey, LoggedPartitionChange,
-    Partition, RegionalReplicaId, WriteOp,
+    GlobalReplicationConfig, GlobalTableRaftEntry, HashRange, HashedItemKey, Partition,
+    PartitionRaftLogEntry, RegionalReplicaId, WriteOp,
 };
 
 use crate::global_tables::GlobalTableContext;
@@ -28,7 +28,7 @@ use crate::model::{PartitionRecord, TableRecord, TableStatus};
 
 /// A replica's in-memory state for its global table.
 #[derive(Default)]
-pub(crate) struct GlobalReplicationTaskState {
+pub(crate) struct GlobalTableReplicaState {
     /// The name of the replica's table.
     table: OnceLock<String>,
     /// Whether a task is updating the partition's global table configuration. `sends` says whether one is replicating to other
@@ -159,7 +159,7 @@ impl CrossRegionRequestHandler {
 
     fn start(
         self,
-        flag: fn(&GlobalReplicationTaskState) -> &AtomicBool,
+        flag: fn(&GlobalTableReplicaState) -> &AtomicBool,
         wakeup: &Arc<Notify>,
         work: impl Future<Output = Result<(), ReplicationError>> + Send + 'static,
     ) {
@@ -236,10 +236,10 @@ impl PartitionLeaderHandle for CrossRegionRequestHandler {
 
     async fn commit(
         &self,
-        effect: GlobalTableEffect,
+        effect: GlobalTableRaftEntry,
         hold: Option<KeyLatch>,
     ) -> Result<bool, ReplicationError> {
-        let effect = LoggedPartitionChange::Share(effect);
+        let effect = PartitionRaftLogEntry::Share(effect);
         let settled = match hold {
             Some(hold) => {
                 self.replica

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use tokio::task::{JoinHandle, JoinSet};
 
-use quorate_dynamo_store::{GsiOutboxEntry, LoggedPartitionChange};
+use quorate_dynamo_store::{GsiOutboxEntry, PartitionRaftLogEntry};
 
 use crate::host::leader_tasks::{LeaderTaskContext, LeaderTaskError};
 use crate::host::proposal_outcomes::ProposalOutcome;
@@ -29,19 +29,19 @@ const TURN: Duration = Duration::from_secs(2);
 
 /// How far the queue of GSI updates has been sent to the existing GSIs, while the updates for a new GSI wait for its bulk load.
 #[derive(Debug, Clone, Default)]
-pub(super) struct GsiBackfillFeedProgress {
+pub(super) struct ExistingGsiFeedPosition {
     late: BTreeSet<IndexNumber>,
     upto: u64,
 }
 
-impl GsiBackfillFeedProgress {
+impl ExistingGsiFeedPosition {
     /// How far the replica has sent its queued updates to the GSIs that are not waiting for a bulk load. The position resets when
     /// the set of waiting GSIs changes. Otherwise a newly loaded GSI would discard the updates that it missed as duplicates.
-    fn of(replica: &PartitionReplica, table: &TableRecord) -> GsiBackfillFeedProgress {
+    fn of(replica: &PartitionReplica, table: &TableRecord) -> ExistingGsiFeedPosition {
         let late = table.unlogged_indexes().map(|index| index.number).collect();
         let known = replica.ahead.lock().expect("no holder panics");
         let upto = if known.late == late { known.upto } else { 0 };
-        GsiBackfillFeedProgress { late, upto }
+        ExistingGsiFeedPosition { late, upto }
     }
 
     fn is_late(&self, entry: &GsiOutboxEntry) -> bool {
@@ -53,7 +53,7 @@ impl GsiBackfillFeedProgress {
 pub(crate) fn is_due(replica: &PartitionReplica, table: &TableRecord) -> bool {
     replica.partition.outbox_len() > 0
         && (table.awaiting_seeds().next().is_none()
-            || GsiBackfillFeedProgress::of(replica, table).upto < replica.partition.outbox_last())
+            || ExistingGsiFeedPosition::of(replica, table).upto < replica.partition.outbox_last())
 }
 
 /// Sends queued updates to the GSIs, until the queue is empty or the time slice is over. Sending does not wait for the trim of
@@ -90,7 +90,7 @@ pub(crate) async fn drain(
             None if sent > trimmed => {
                 trimmed = sent;
                 let replica = replica.clone();
-                let effect = LoggedPartitionChange::TrimOutbox { upto: sent };
+                let effect = PartitionRaftLogEntry::TrimOutbox { upto: sent };
                 trimming = Some(tokio::spawn(async move { replica.command(&effect).await }));
             }
             None => return Ok(true),
@@ -111,8 +111,8 @@ async fn send_ahead(
     reach: &LeaderTaskContext,
     replica: &Arc<PartitionReplica>,
     route: &TableRoute,
-) -> Result<GsiBackfillFeedProgress, LeaderTaskError> {
-    let mut ahead = GsiBackfillFeedProgress::of(replica, &route.table.record);
+) -> Result<ExistingGsiFeedPosition, LeaderTaskError> {
+    let mut ahead = ExistingGsiFeedPosition::of(replica, &route.table.record);
     let due = replica.partition.outbox_last();
     while !ahead.late.is_empty() && ahead.upto < due {
         let mut entries = next(replica, ahead.upto + 1)?;

@@ -14,21 +14,23 @@ use tokio::sync::Notify;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Catalog, CatalogError, StoredRecord};
-use quorate_dynamo_store::{ApplyOutcome, LoggedPartitionChange, WriteOp};
+use quorate_dynamo_store::{ApplyOutcome, PartitionRaftLogEntry, WriteOp};
 
 use crate::global_tables::GlobalTableContext;
-use crate::host::catalog_cache::{CatalogCache, ReconcileScope};
+use crate::host::cached_reconcile_records::{NodeReconcileRecordCache, ReconcileScope};
 use crate::host::global_leader::CrossRegionRequestHandler;
 use crate::host::load_tracking::PartitionSplitThresholds;
 use crate::host::replica::{CachedIndexSpecCheck, PartitionReplica};
 use crate::host::replicas::RunningReplicas;
 use crate::host::splits::SplitReason;
-use crate::host::state_machine::RaftCommandOutcome;
-use crate::host::{change_capture, index_feed, replica_moves, splits, transactions};
+use crate::host::state_machine::CommittedCommandOutcome;
+use crate::host::{
+    change_log_handlers, index_feed, replica_moves, splits, transaction_participant,
+};
 use crate::messages::{PartitionResponse, ReplicaRequestError};
-use crate::model::partition_spec::{fed_indexes, ttl_attribute};
+use crate::model::partition_spec_conversion::{fed_indexes, ttl_attribute};
 use crate::model::{
-    GlobalSecondaryIndexSpec, IndexBackfillState, IndexNumber, PartitionNumber, PartitionRecord,
+    GsiCatalogDefinition, IndexBackfillState, IndexNumber, PartitionNumber, PartitionRecord,
     PartitionState, TableChangeConsumers, TableRecord,
 };
 use crate::routing::{PartitionCallError, PartitionClient};
@@ -116,7 +118,7 @@ impl LeaderTasks {
     }
 
     /// Starts the due background tasks of the partitions that this node leads.
-    pub(crate) fn poll(&mut self, known: &CatalogCache, scope: &ReconcileScope) {
+    pub(crate) fn poll(&mut self, known: &NodeReconcileRecordCache, scope: &ReconcileScope) {
         let now = Instant::now();
         let replicas = &self.reach.replicas;
         let replicas = match scope {
@@ -204,7 +206,7 @@ impl LeaderTasks {
             return;
         }
         let Some(due) =
-            change_capture::upkeep(&replica.partition, taps, self.reach.stream_retention)
+            change_log_handlers::upkeep(&replica.partition, taps, self.reach.stream_retention)
                 .transpose()
         else {
             return;
@@ -312,7 +314,7 @@ impl DueLeaderTasks {
         let stats = replica.partition.stats();
         let base = record.index == IndexNumber::TABLE;
         let lacks =
-            |index: &GlobalSecondaryIndexSpec| base && !record.backfilled.contains(&index.number);
+            |index: &GsiCatalogDefinition| base && !record.backfilled.contains(&index.number);
         // A GSI backfill finishes only when the queue of GSI updates has drained. The queue cannot drain while it retains updates
         // for a GSI that is being bulk-loaded.
         let is_kept = table.awaiting_seeds().next().is_some();
@@ -365,14 +367,14 @@ impl DueLeaderTasks {
             report_serving(&reach.catalog, replica).await?;
         }
         if self.describes {
-            let effect = LoggedPartitionChange::SetIndexes {
+            let effect = PartitionRaftLogEntry::SetIndexes {
                 global_indexes: fed_indexes(&self.table),
                 ttl_attribute: ttl_attribute(&self.table),
             };
             replica.command(&effect).await?;
         }
         if self.locked {
-            transactions::resolve_abandoned(&reach.calls, replica).await?;
+            transaction_participant::resolve_abandoned(&reach.calls, replica).await?;
         }
         if let Some(reason) = self.splits {
             splits::drive(reach, replica, &self.record, reason).await?;
@@ -400,14 +402,14 @@ async fn backfill(
 ) -> Result<(), LeaderTaskError> {
     let mut next = (fill != IndexBackfillState::Seeded).then_some(None);
     while let Some(after) = next {
-        let effect = LoggedPartitionChange::Backfill {
+        let effect = PartitionRaftLogEntry::Backfill {
             index: index.0,
             after,
             limit: BACKFILL_ITEMS,
         };
         let term = replica.leader_term().await?;
         next = match replica.outcome(term, effect.encode()).await? {
-            RaftCommandOutcome::Applied(Some(ApplyOutcome::Next(row))) => row.map(Some),
+            CommittedCommandOutcome::Applied(Some(ApplyOutcome::Next(row))) => row.map(Some),
             other => {
                 let why = format!("the backfill was answered with {other:?}");
                 return Err(ReplicaRequestError::Unavailable(why).into());

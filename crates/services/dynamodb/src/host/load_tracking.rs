@@ -55,7 +55,7 @@ pub(crate) struct ReplicaLoadRates {
     pub(crate) writes: u64,
 }
 
-pub(crate) struct ReplicaLoadTracker {
+pub(crate) struct PartitionHeatTracker {
     /// Reads, in half capacity units: an eventually consistent read of up to 4 KB counts as one.
     half_reads: AtomicU64,
     writes: AtomicU64,
@@ -75,9 +75,9 @@ struct LoadWindows {
     hot: u32,
 }
 
-impl ReplicaLoadTracker {
-    pub(crate) fn new(now: Instant) -> ReplicaLoadTracker {
-        ReplicaLoadTracker {
+impl PartitionHeatTracker {
+    pub(crate) fn new(now: Instant) -> PartitionHeatTracker {
+        PartitionHeatTracker {
             half_reads: AtomicU64::new(0),
             writes: AtomicU64::new(0),
             weight: AtomicU64::new(0),
@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn a_load_is_hot_when_it_lasts_and_is_forgotten_when_it_ends() {
         let start = Instant::now();
-        let heat = ReplicaLoadTracker::new(start);
+        let heat = PartitionHeatTracker::new(start);
         let mut at = 0;
         let mut second = |writes: u64| {
             for n in 0..writes {
@@ -263,7 +263,7 @@ mod tests {
     #[test]
     fn reads_count_in_units() {
         let start = Instant::now();
-        let heat = ReplicaLoadTracker::new(start);
+        let heat = PartitionHeatTracker::new(start);
         heat.note_read(0, false, || None);
         heat.note_read(4_097, false, || None);
         heat.note_read(100, true, || None);
@@ -321,7 +321,7 @@ mod tests {
 
     #[test]
     fn the_ring_holds_the_newest() {
-        let heat = ReplicaLoadTracker::new(Instant::now());
+        let heat = PartitionHeatTracker::new(Instant::now());
         for n in 0..10 * SAMPLES as u64 {
             heat.note_write(10_000, || Some(n));
         }

@@ -11,8 +11,8 @@
 
 mod abandoned_replicas;
 mod bulk_load;
-mod catalog_cache;
-mod change_capture;
+mod cached_reconcile_records;
+mod change_log_handlers;
 mod data_folder;
 mod global_leader;
 mod index_feed;
@@ -30,7 +30,7 @@ mod space_reclaim;
 mod split_leader_choice;
 mod splits;
 mod state_machine;
-mod transactions;
+mod transaction_participant;
 mod writes;
 
 pub use data_folder::{databases, force_sole_voter, missing_half};

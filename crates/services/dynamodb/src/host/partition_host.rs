@@ -14,14 +14,18 @@ use quorate_archive::Archive;
 use quorate_base::BoxedFuture;
 use quorate_cipher::Cipher;
 use quorate_consensus::{GroupError, GroupId, MultiRaftHost, VoterNodeAddress, voter_id};
-use quorate_control::{Catalog, CatalogError, CrossRegionCaller, PeerExitObserver, Txn, next_tick};
+use quorate_control::{
+    Catalog, CatalogError, CrossRegionCaller, NodeProcessExitCallback, Txn, next_tick,
+};
 use quorate_dynamo_store::{NodePartitionStore, PartitionId, StoreError};
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
 use crate::backups::BackupJobContext;
 use crate::global_tables::GlobalTableContext;
 use crate::host::bulk_load::IncomingBulkLoads;
-use crate::host::catalog_cache::{CatalogCache, ITEMS_FORMAT, ReconcileScope};
+use crate::host::cached_reconcile_records::{
+    ITEMS_FORMAT, NodeReconcileRecordCache, ReconcileScope,
+};
 use crate::host::global_leader::CrossRegionRequestHandler;
 use crate::host::leader_tasks::{LeaderTaskContext, LeaderTasks};
 use crate::host::load_tracking::PartitionSplitThresholds;
@@ -33,7 +37,7 @@ use crate::messages::{
     PartitionRequest, PartitionResponse, PartitionRpcOperation, ReplicaRequestError, SEED,
 };
 use crate::model::{
-    DataFolderId, NodeFolderAndFeatures, PartitionNumber, PartitionRecord, ReplicaStartMode,
+    DataFolderId, DynamoDbNodeRecord, PartitionNumber, PartitionRecord, ReplicaStartMode,
     TableRecord,
 };
 use crate::routing::{PartitionClient, RoutingTable};
@@ -161,7 +165,7 @@ impl PartitionHost {
     pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         self.groups.route(router);
         self.region.route(router);
-        crate::backups::cross_region_restore::route(
+        crate::backups::remote_restore_source::route(
             &self.catalog,
             self.calls.clone(),
             &self.region.links,
@@ -272,7 +276,7 @@ impl PartitionHost {
 
     /// The callback for when another node's process exits: the partitions that it led need new leaders.
     #[must_use]
-    pub fn on_end(host: &Arc<PartitionHost>) -> PeerExitObserver {
+    pub fn on_end(host: &Arc<PartitionHost>) -> NodeProcessExitCallback {
         let groups = host.groups.clone();
         Arc::new(move |node| groups.peer_ended(voter_id(node)))
     }
@@ -292,7 +296,7 @@ impl PartitionHost {
                 .take()
                 .expect("a host runs once");
             let mut wakeup = self.catalog.view().watch(&[String::from("dynamodb/")]);
-            let mut known = CatalogCache::default();
+            let mut known = NodeReconcileRecordCache::default();
             let reach = LeaderTaskContext {
                 recorder: self.config.recorder.clone(),
                 own: self.config.own.node.clone(),
@@ -347,14 +351,14 @@ impl PartitionHost {
     /// Registers this node's data folder id in the catalog, retrying until it succeeds.
     async fn register_home(self: Arc<Self>) {
         let node = self.config.own.node.as_str();
-        let record = NodeFolderAndFeatures {
+        let record = DynamoDbNodeRecord {
             home: self.home,
             has_archive: self.config.has_archive,
             items_format: ITEMS_FORMAT,
             takes_seeds: true,
         };
         loop {
-            let reported = match self.catalog.read::<NodeFolderAndFeatures>(node).await {
+            let reported = match self.catalog.read::<DynamoDbNodeRecord>(node).await {
                 Ok(Some(read)) if read.record == record => return,
                 Ok(_) => self.catalog.commit(Txn::new().put(node, &record)).await,
                 Err(e) => Err(e),
@@ -372,7 +376,7 @@ impl PartitionHost {
     /// Starts the replicas that the catalog places on this node, and removes those that it does not.
     async fn poll(
         &self,
-        known: &mut CatalogCache,
+        known: &mut NodeReconcileRecordCache,
         is_routine: bool,
     ) -> Result<ReconcileScope, ReplicaReconcileError> {
         let scope = known.refresh(&self.catalog, is_routine)?;
@@ -414,7 +418,7 @@ impl PartitionHost {
     }
 
     /// The local replicas, running or only on disk, that this node's catalog view does not place here.
-    fn unplaced(&self, known: &CatalogCache) -> Vec<PartitionNumber> {
+    fn unplaced(&self, known: &NodeReconcileRecordCache) -> Vec<PartitionNumber> {
         let running = self
             .replicas
             .all()

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 use quorate_dynamo_store::ApplyOutcome;
 
-use crate::host::state_machine::{RaftCommandOutcome, decode_outcome};
+use crate::host::state_machine::{CommittedCommandOutcome, decode_outcome};
 use crate::messages::ReplicaRequestError;
 
 /// Longest wait for a quorum.
@@ -56,17 +56,20 @@ pub(crate) fn settled(reply: &[u8]) -> Result<ProposalOutcome, ReplicaRequestErr
 }
 
 /// Maps a command's outcome to the result for its proposer.
-pub(crate) fn settled_as(fate: RaftCommandOutcome) -> Result<ProposalOutcome, ReplicaRequestError> {
+pub(crate) fn settled_as(
+    fate: CommittedCommandOutcome,
+) -> Result<ProposalOutcome, ReplicaRequestError> {
     match fate {
-        RaftCommandOutcome::Applied(
+        CommittedCommandOutcome::Applied(
             None | Some(ApplyOutcome::Applied | ApplyOutcome::Ignored | ApplyOutcome::Next(_)),
         ) => Ok(ProposalOutcome::Done),
-        RaftCommandOutcome::OtherTerm | RaftCommandOutcome::Applied(Some(ApplyOutcome::Stale)) => {
-            Ok(ProposalOutcome::Again)
-        }
-        RaftCommandOutcome::Applied(Some(ApplyOutcome::WrongPartition)) => {
+        CommittedCommandOutcome::OtherTerm
+        | CommittedCommandOutcome::Applied(Some(ApplyOutcome::Stale)) => Ok(ProposalOutcome::Again),
+        CommittedCommandOutcome::Applied(Some(ApplyOutcome::WrongPartition)) => {
             Err(ReplicaRequestError::Elsewhere)
         }
-        RaftCommandOutcome::Applied(Some(ApplyOutcome::Refused)) => Ok(ProposalOutcome::Refused),
+        CommittedCommandOutcome::Applied(Some(ApplyOutcome::Refused)) => {
+            Ok(ProposalOutcome::Refused)
+        }
     }
 }

@@ -12,14 +12,14 @@ use quorate_base::{NodeId, Revision, UnixMillis};
 use quorate_consensus::{GroupError, HostedGroupHandle, VoterId};
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{
-    GsiOutboxEntry, GsiSenderId, ItemReadResult, LoggedPartitionChange, Partition, ReadError,
+    GsiOutboxEntry, GsiSenderId, ItemReadResult, Partition, PartitionRaftLogEntry, ReadError,
 };
 
-use crate::host::global_leader::GlobalReplicationTaskState;
-use crate::host::index_feed::GsiBackfillFeedProgress;
-use crate::host::load_tracking::ReplicaLoadTracker;
+use crate::host::global_leader::GlobalTableReplicaState;
+use crate::host::index_feed::ExistingGsiFeedPosition;
+use crate::host::load_tracking::PartitionHeatTracker;
 use crate::host::proposal_outcomes::{ProposalOutcome, QUORUM_TIMEOUT};
-use crate::host::transactions;
+use crate::host::transaction_participant;
 use crate::messages::{
     PartitionReplicaStatus, PartitionResponse, PartitionRpcOperation, ReadConsistency,
     ReplicaRequestError, ReplicaStats,
@@ -49,13 +49,13 @@ pub(crate) struct PartitionReplica {
     pub(crate) moves: AtomicBool,
     /// Whether a task is updating the partition's list of streams and backups, or trimming its change log.
     pub(crate) trims: AtomicBool,
-    pub(crate) seat: GlobalReplicationTaskState,
+    pub(crate) seat: GlobalTableReplicaState,
     /// When the partition was last found too large but impossible to split.
     pub(crate) indivisible: Mutex<Option<Instant>>,
     /// When the partition was last found overloaded at a single hash position, which no split can relieve.
     pub(crate) indivisible_heat: Mutex<Option<Instant>>,
     /// The replica's request load.
-    pub(crate) heat: ReplicaLoadTracker,
+    pub(crate) heat: PartitionHeatTracker,
     /// The cached check that this partition's index definitions match the table's.
     pub(crate) described: Mutex<Option<CachedIndexSpecCheck>>,
     /// The last term in which this replica led with all earlier commands applied.
@@ -66,7 +66,7 @@ pub(crate) struct PartitionReplica {
     /// The sequence number of the last queued GSI update that has reached its index.
     pub(crate) fed: watch::Sender<u64>,
     /// How far the queued GSI updates were sent to the existing GSIs, while new GSIs await their bulk load.
-    pub(super) ahead: Mutex<GsiBackfillFeedProgress>,
+    pub(super) ahead: Mutex<ExistingGsiFeedPosition>,
     /// The GSI partitions that were told to refuse the updates that this partition sent before a split, each with that split's
     /// generation.
     fenced: Mutex<HashSet<(PartitionNumber, u32)>>,
@@ -98,10 +98,10 @@ impl PartitionReplica {
             busy: AtomicBool::new(false),
             moves: AtomicBool::new(false),
             trims: AtomicBool::new(false),
-            seat: GlobalReplicationTaskState::default(),
+            seat: GlobalTableReplicaState::default(),
             indivisible: Mutex::default(),
             indivisible_heat: Mutex::default(),
-            heat: ReplicaLoadTracker::new(Instant::now()),
+            heat: PartitionHeatTracker::new(Instant::now()),
             described: Mutex::default(),
             ready_term: AtomicU64::new(0),
             buckets: Mutex::default(),
@@ -148,18 +148,18 @@ impl PartitionReplica {
             }
             PartitionRpcOperation::Write { write, images } => self.write(&write, images).await,
             PartitionRpcOperation::Prepare { txn, writes } => {
-                transactions::prepare(self, txn, &writes).await
+                transaction_participant::prepare(self, txn, &writes).await
             }
             PartitionRpcOperation::Finish {
                 txn,
                 decision,
                 position,
-            } => transactions::finish_at(self, txn, decision, position).await,
+            } => transaction_participant::finish_at(self, txn, decision, position).await,
             PartitionRpcOperation::Decide {
                 txn,
                 wanted,
                 begun_ms,
-            } => transactions::decide(self, txn, wanted, begun_ms).await,
+            } => transaction_participant::decide(self, txn, wanted, begun_ms).await,
             PartitionRpcOperation::Index {
                 fences,
                 source,
@@ -201,7 +201,7 @@ impl PartitionReplica {
             // Fence off the sender's pre-split id first. Otherwise a delayed batch of GSI updates from before the split could
             // overwrite these.
             if self
-                .command(&LoggedPartitionChange::Fence { source })
+                .command(&PartitionRaftLogEntry::Fence { source })
                 .await?
                 != ProposalOutcome::Done
             {
@@ -209,7 +209,7 @@ impl PartitionReplica {
             }
         }
         match self
-            .command(&LoggedPartitionChange::IndexBatch { source, entries })
+            .command(&PartitionRaftLogEntry::IndexBatch { source, entries })
             .await?
         {
             ProposalOutcome::Done => Ok(PartitionResponse::Done),

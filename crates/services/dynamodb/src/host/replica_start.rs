@@ -5,11 +5,11 @@ use std::sync::Arc;
 use quorate_consensus::{GroupId, InitialVoters, VoterNodeAddress};
 use quorate_dynamo_store::{NodePartitionStore, Partition, PartitionId, PartitionSpec, StoreError};
 
-use crate::host::catalog_cache::CatalogCache;
+use crate::host::cached_reconcile_records::NodeReconcileRecordCache;
 use crate::host::partition_host::{PartitionHost, ReplicaReconcileError};
 use crate::host::replica::PartitionReplica;
 use crate::host::state_machine::{AppliedSplit, PartitionStateMachine};
-use crate::model::partition_spec::spec_of;
+use crate::model::partition_spec_conversion::spec_of;
 use crate::model::{PartitionNumber, PartitionRecord, PartitionState, ReplicaStartMode};
 
 impl PartitionHost {
@@ -19,7 +19,7 @@ impl PartitionHost {
         number: PartitionNumber,
         record: &PartitionRecord,
         role: ReplicaStartMode,
-        known: &CatalogCache,
+        known: &NodeReconcileRecordCache,
     ) -> Result<bool, ReplicaReconcileError> {
         let id = PartitionId(number.0);
         let voters = known.voters(record.founders());
@@ -54,7 +54,7 @@ impl PartitionHost {
 
     /// Whether this replica must wait for a split: its parent partition on this node still holds its hash range, or may once it
     /// starts.
-    fn waits_for_split(&self, record: &PartitionRecord, known: &CatalogCache) -> bool {
+    fn waits_for_split(&self, record: &PartitionRecord, known: &NodeReconcileRecordCache) -> bool {
         let Some(left) = record.split_off else {
             return false;
         };

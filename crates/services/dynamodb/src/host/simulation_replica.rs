@@ -8,7 +8,7 @@ use tokio::sync::{Notify, mpsc};
 use quorate_consensus::{DurableStateMachine, HostedGroupHandle};
 use quorate_dynamo_lang::Item;
 use quorate_dynamo_store::{
-    LoggedPartitionChange, NodePartitionStore, Partition, PartitionId, PartitionSplitPoint, WriteOp,
+    NodePartitionStore, Partition, PartitionId, PartitionRaftLogEntry, PartitionSplitPoint, WriteOp,
 };
 
 use crate::host::replica::PartitionReplica;
@@ -158,7 +158,7 @@ impl SimulationReplica {
         if is_split() {
             return Ok(());
         }
-        let split = LoggedPartitionChange::Split {
+        let split = PartitionRaftLogEntry::Split {
             at: plan.at,
             right: PartitionId(right.0),
             right_items: plan.right_items,

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError, Txn};
 use quorate_dynamo_store::{
-    ChangeConsumers, LoggedPartitionChange, Partition, PartitionId, PartitionSizeStats,
+    ChangeConsumers, Partition, PartitionId, PartitionRaftLogEntry, PartitionSizeStats,
     PartitionSplitPoint, StoreError,
 };
 
@@ -97,7 +97,7 @@ pub(crate) async fn drive(
     };
     let mut preferred = reach.own.clone();
     if replica.partition.spec().range.last >= plan.at {
-        let split = LoggedPartitionChange::Split {
+        let split = PartitionRaftLogEntry::Split {
             at: plan.at,
             right: PartitionId(right.0),
             right_items: plan.right_items,

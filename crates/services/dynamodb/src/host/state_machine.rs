@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tokio::sync::{Notify, mpsc};
 
 use quorate_consensus::{DurableStateMachine, LoggedCommand, VoterNodeAddress, voters_at};
-use quorate_dynamo_store::{ApplyOutcome, LoggedPartitionChange, NodePartitionStore, Partition};
+use quorate_dynamo_store::{ApplyOutcome, NodePartitionStore, Partition, PartitionRaftLogEntry};
 
 use crate::model::PartitionNumber;
 
@@ -20,7 +20,7 @@ const TERM_BYTES: usize = 8;
 
 /// The outcome of a committed command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum RaftCommandOutcome {
+pub(crate) enum CommittedCommandOutcome {
     /// The partition applied the Raft command, with this outcome. None for a no-op command.
     Applied(Option<ApplyOutcome>),
     /// The command was not applied: it was appended to the Raft log in another term than the one in which the leader evaluated it.
@@ -39,13 +39,13 @@ pub(crate) fn command(term: u64, effect: &[u8]) -> Vec<u8> {
 ///
 /// # Errors
 /// If the reply is malformed.
-pub(crate) fn decode_outcome(reply: &[u8]) -> io::Result<RaftCommandOutcome> {
+pub(crate) fn decode_outcome(reply: &[u8]) -> io::Result<CommittedCommandOutcome> {
     match reply.split_first() {
-        Some((&APPLIED, [])) => Ok(RaftCommandOutcome::Applied(None)),
-        Some((&APPLIED, rest)) => Ok(RaftCommandOutcome::Applied(Some(ApplyOutcome::decode(
-            rest,
-        )?))),
-        Some((&OTHER_TERM, [])) => Ok(RaftCommandOutcome::OtherTerm),
+        Some((&APPLIED, [])) => Ok(CommittedCommandOutcome::Applied(None)),
+        Some((&APPLIED, rest)) => Ok(CommittedCommandOutcome::Applied(Some(
+            ApplyOutcome::decode(rest)?,
+        ))),
+        Some((&OTHER_TERM, [])) => Ok(CommittedCommandOutcome::OtherTerm),
         _ => Err(io::Error::other("an answer of the partition is damaged")),
     }
 }
@@ -94,9 +94,9 @@ impl PartitionStateMachine {
         let voters = voters_at(mark)?;
         let decoded = effects
             .iter()
-            .filter_map(|bytes| LoggedPartitionChange::decode(bytes).ok());
+            .filter_map(|bytes| PartitionRaftLogEntry::decode(bytes).ok());
         for effect in decoded {
-            if let LoggedPartitionChange::Split { right, .. } = effect {
+            if let PartitionRaftLogEntry::Split { right, .. } = effect {
                 // Ignore the error: the receiver is gone when the node shuts down.
                 let _ = self.wakeups.splits.send(AppliedSplit {
                     left: PartitionNumber(self.partition.id().0),

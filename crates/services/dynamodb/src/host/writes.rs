@@ -9,14 +9,14 @@ use tokio::time::Instant;
 use quorate_base::UnixMillis;
 use quorate_consensus::GroupError;
 use quorate_dynamo_store::{
-    HashedItemKey, ItemWriteRejection, ItemWriteResponse, Latch, LoggedPartitionChange, WriteOp,
+    HashedItemKey, ItemWriteRejection, ItemWriteResponse, Latch, PartitionRaftLogEntry, WriteOp,
 };
 
 use crate::host::proposal_outcomes::{
     PendingProposal, ProposalOutcome, QUORUM_TIMEOUT, settled, settled_as,
 };
 use crate::host::replica::{POLL_PAUSE, PartitionReplica, READS_MAX, not_executed, unread};
-use crate::host::state_machine::{RaftCommandOutcome, command, decode_outcome};
+use crate::host::state_machine::{CommittedCommandOutcome, command, decode_outcome};
 use crate::messages::{PartitionResponse, ReplicaRequestError};
 
 /// The most evaluations of one write. It is evaluated again if the term or the index definitions changed before the command was
@@ -180,7 +180,7 @@ impl PartitionReplica {
     /// Proposes a Raft command that does not depend on any state that was read.
     pub(crate) async fn command(
         &self,
-        effect: &LoggedPartitionChange,
+        effect: &PartitionRaftLogEntry,
     ) -> Result<ProposalOutcome, ReplicaRequestError> {
         let term = self.leader_term().await?;
         self.propose(term, effect.encode()).await
@@ -199,7 +199,7 @@ impl PartitionReplica {
         &self,
         term: u64,
         effect: Vec<u8>,
-    ) -> Result<RaftCommandOutcome, ReplicaRequestError> {
+    ) -> Result<CommittedCommandOutcome, ReplicaRequestError> {
         let command = command(term, &effect);
         match self.group.propose(command, QUORUM_TIMEOUT).await {
             Ok(reply) => {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_control::{Record, TimestampedEvent};
+use quorate_control::{ExpiringEventRecord, Record};
 use quorate_dynamo_store::{ChangeConsumerId, ChangeSequence, PartitionId};
 
 use crate::model::{StreamImageSelection, TableNumber, TableRecord};
@@ -215,7 +215,7 @@ pub enum NewTableDataSource {
         /// For disaster recovery: the table's stream and continuous backup, which are re-enabled only after the restore so that
         /// they do not capture its writes.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        resumes: Option<SettingsToReenable>,
+        resumes: Option<PostDisasterTableSettings>,
     },
     /// The table's initial items come from the import with this id.
     Import(String),
@@ -225,7 +225,7 @@ pub enum NewTableDataSource {
 
 /// The stream and the continuous backup to re-enable on a table after a disaster recovery restore.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SettingsToReenable {
+pub struct PostDisasterTableSettings {
     pub(crate) stream: Option<StreamImageSelection>,
     pub(crate) recovery: Option<TableBackupKind>,
     /// The time from which the ids of the re-enabled stream and backup derive. It is the same in every restore attempt, as
@@ -233,7 +233,7 @@ pub struct SettingsToReenable {
     pub(crate) since: UnixMillis,
 }
 
-impl SettingsToReenable {
+impl PostDisasterTableSettings {
     /// Re-enables a table's stream and continuous backup. Returns the backup to write with it.
     pub(crate) fn begin(&self, name: &str, table: &mut TableRecord) -> Option<TableBackupRecord> {
         if let Some(view) = self.stream {
@@ -263,7 +263,7 @@ impl Record for FailedRestore {
     const VERSION: u32 = 1;
 }
 
-impl TimestampedEvent for FailedRestore {
+impl ExpiringEventRecord for FailedRestore {
     fn at(&self) -> UnixMillis {
         self.at
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Arn, RegionName, UnixMillis};
 
 use crate::model::{
-    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillState, IndexNumber, IndexStatus,
+    AttributeDefinition, GsiCatalogDefinition, IndexBackfillState, IndexNumber, IndexStatus,
     StreamImageSelection, TableBillingMode, TableClass, TableOrIndexThroughput, TableRecord,
     TableStatus, TtlSetting, TtlStatus,
 };
@@ -15,7 +15,7 @@ use crate::model::{
 /// The table settings that all regions of a global table share.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SharedGlobalTableSettings {
-    indexes: Vec<GlobalSecondaryIndexSpec>,
+    indexes: Vec<GsiCatalogDefinition>,
     attributes: Vec<AttributeDefinition>,
     throughput: TableOrIndexThroughput,
     ttl_attribute: Option<String>,
@@ -49,7 +49,7 @@ impl SharedGlobalTableSettings {
             .filter(|index| index.status != IndexStatus::Deleting);
         SharedGlobalTableSettings {
             indexes: staying
-                .map(|index| GlobalSecondaryIndexSpec {
+                .map(|index| GsiCatalogDefinition {
                     status: IndexStatus::Creating,
                     backfilling: false,
                     fill: IndexBackfillState::Logged,
@@ -127,7 +127,7 @@ impl SharedGlobalTableSettings {
         }
     }
 
-    fn definitions(&self, index: &GlobalSecondaryIndexSpec) -> Vec<AttributeDefinition> {
+    fn definitions(&self, index: &GsiCatalogDefinition) -> Vec<AttributeDefinition> {
         self.attributes
             .iter()
             .filter(|defined| index.keys.iter().any(|key| key.name == defined.name))
@@ -165,7 +165,7 @@ impl SharedGlobalTableSettings {
                 table.last_index.0.checked_add(1),
             ) {
                 table.last_index = IndexNumber(number);
-                table.global_indexes.push(GlobalSecondaryIndexSpec {
+                table.global_indexes.push(GsiCatalogDefinition {
                     number: table.last_index,
                     fill: IndexBackfillState::AwaitsSeeds,
                     ..wanted.clone()

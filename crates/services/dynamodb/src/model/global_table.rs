@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_dynamo_global::{
-    RegionalMembershipEntry, RegionalReplicas, ReplicaLifecycle, TableMembership,
+    RegionalMembershipEntry, ReplicaLifecycle, ReplicaMembershipMap, TableMembership,
 };
 use quorate_dynamo_store::RegionalReplicaId;
 
@@ -32,7 +32,7 @@ impl SettingVersion {
 
 /// The settings with which a global table's regional replica was requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct RequestedReplicaSettings {
+struct ReplicaCreationRecord {
     /// The replica from which this one was added; none for the original table.
     source: Option<RegionalReplicaId>,
     since: UnixMillis,
@@ -47,7 +47,7 @@ pub struct GlobalTableMembersAndSettings {
     pub(crate) group: TableMembership,
     edition: SettingVersion,
     settings: SharedGlobalTableSettings,
-    terms: BTreeMap<RegionalReplicaId, RequestedReplicaSettings>,
+    terms: BTreeMap<RegionalReplicaId, ReplicaCreationRecord>,
     /// The version of this regional replica's setting overrides that was last applied to its table. The table may have been changed
     /// directly since.
     applied: SettingVersion,
@@ -64,11 +64,11 @@ impl GlobalTableMembersAndSettings {
         region: RegionName,
         is_strong: bool,
     ) -> GlobalTableMembersAndSettings {
-        let members = RegionalReplicas::from([(
+        let members = ReplicaMembershipMap::from([(
             own,
             RegionalMembershipEntry::new(region, ReplicaLifecycle::Active),
         )]);
-        let terms = RequestedReplicaSettings {
+        let terms = ReplicaCreationRecord {
             source: None,
             since: table.created_at,
             edition: SettingVersion::default(),
@@ -100,7 +100,7 @@ impl GlobalTableMembersAndSettings {
         self.group.members.insert(id, member);
         self.terms.insert(
             id,
-            RequestedReplicaSettings {
+            ReplicaCreationRecord {
                 source: Some(own),
                 since: now,
                 edition: SettingVersion::default().next(own, now),

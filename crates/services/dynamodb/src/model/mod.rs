@@ -9,14 +9,14 @@ mod global_settings;
 mod global_table;
 mod ids;
 mod partition;
-pub(crate) mod partition_spec;
+pub(crate) mod partition_spec_conversion;
 mod replica_moves;
 mod table;
-mod typed_keys;
+mod typed_key_schema;
 
 pub(crate) use backup::{ArchivedLogEnd, BackupChain, BaseBackup, DAY_MS, DAYS_MAX};
 pub use backup::{
-    BackupRestorePoint, BackupState, FailedRestore, NewTableDataSource, SettingsToReenable,
+    BackupRestorePoint, BackupState, FailedRestore, NewTableDataSource, PostDisasterTableSettings,
     TableBackupKind, TableBackupRecord,
 };
 pub use change_consumers::{StreamImageSelection, TableChangeConsumers, TableStream};
@@ -33,10 +33,10 @@ pub use global_table::GlobalTableMembersAndSettings;
 pub use ids::{IndexNumber, PartitionNumber, TableNumber, TableNumberCounters};
 pub use partition::{HashRange, PartitionRecord, PartitionState};
 pub use replica_moves::{
-    DataFolderId, NodeFolderAndFeatures, ReplicaMove, ReplicaMoveStage, ReplicaStartMode,
+    DataFolderId, DynamoDbNodeRecord, ReplicaMove, ReplicaMoveStage, ReplicaStartMode,
 };
 pub use table::{
-    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillState, IndexStatus, KeyRole,
+    AttributeDefinition, GsiCatalogDefinition, IndexBackfillState, IndexStatus, KeyRole,
     KeySchemaEntry, LocalSecondaryIndexSpec, Projection, TableBillingMode, TableClass,
     TableOrIndexThroughput, TableRecord, TableStatus, TtlSetting, TtlStatus,
 };

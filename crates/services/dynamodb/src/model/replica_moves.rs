@@ -25,7 +25,7 @@ impl DataFolderId {
 /// A node's catalog record for DynamoDB: the id of its data folder, and the features that it supports. Its catalog id is the
 /// node's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeFolderAndFeatures {
+pub struct DynamoDbNodeRecord {
     /// The data folder's id.
     pub home: DataFolderId,
     /// Whether the node has an archive, the object storage that backups need.
@@ -39,7 +39,7 @@ pub struct NodeFolderAndFeatures {
     pub takes_seeds: bool,
 }
 
-impl Record for NodeFolderAndFeatures {
+impl Record for DynamoDbNodeRecord {
     const TABLE: &'static str = "dynamodb/home";
     const VERSION: u32 = 1;
 }

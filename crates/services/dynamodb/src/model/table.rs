@@ -110,7 +110,7 @@ pub struct LocalSecondaryIndexSpec {
 
 /// A global secondary index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GlobalSecondaryIndexSpec {
+pub struct GsiCatalogDefinition {
     /// The GSI's number within its table.
     pub number: IndexNumber,
     /// The GSI's name.
@@ -213,7 +213,7 @@ pub struct TableRecord {
     /// Its local indexes.
     pub local_indexes: Vec<LocalSecondaryIndexSpec>,
     /// The table's global secondary indexes.
-    pub global_indexes: Vec<GlobalSecondaryIndexSpec>,
+    pub global_indexes: Vec<GsiCatalogDefinition>,
     /// The last number given to an index of this table.
     pub last_index: IndexNumber,
     /// The table's billing mode.
@@ -260,12 +260,12 @@ pub struct TableRecord {
 impl TableRecord {
     /// The global index with this name.
     #[must_use]
-    pub fn global_index(&self, name: &str) -> Option<&GlobalSecondaryIndexSpec> {
+    pub fn global_index(&self, name: &str) -> Option<&GsiCatalogDefinition> {
         self.global_indexes.iter().find(|index| index.name == name)
     }
 
     /// The GSIs that are being added by bulk load, bypassing the Raft logs.
-    pub(crate) fn unlogged_indexes(&self) -> impl Iterator<Item = &GlobalSecondaryIndexSpec> {
+    pub(crate) fn unlogged_indexes(&self) -> impl Iterator<Item = &GsiCatalogDefinition> {
         let serves = matches!(self.status, TableStatus::Active | TableStatus::Updating);
         self.global_indexes.iter().filter(move |index| {
             serves && index.status == IndexStatus::Creating && !index.fill.is_logged()
@@ -273,7 +273,7 @@ impl TableRecord {
     }
 
     /// The GSIs that await their bulk load. The table's partitions keep their updates queued meanwhile.
-    pub(crate) fn awaiting_seeds(&self) -> impl Iterator<Item = &GlobalSecondaryIndexSpec> {
+    pub(crate) fn awaiting_seeds(&self) -> impl Iterator<Item = &GsiCatalogDefinition> {
         self.unlogged_indexes()
             .filter(|index| index.fill == IndexBackfillState::AwaitsSeeds)
     }

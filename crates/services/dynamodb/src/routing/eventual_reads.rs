@@ -11,7 +11,7 @@ use crate::model::{IndexNumber, PartitionNumber};
 use crate::routing::partition_client::{
     PartitionClient, PartitionRequestTarget, TableHashPosition,
 };
-use crate::routing::recent_writes::{RecentWriteScope, RecentWrites};
+use crate::routing::recent_writes::{ItemLastWriteTimes, RecentWriteScope};
 use crate::routing::routes::PartitionRoute;
 
 /// The longest that an eventually consistent read waits for a GSI to catch up with recent writes.
@@ -37,7 +37,7 @@ pub enum EventualReadPolicy {
 /// The replica selection policy, with its state.
 pub(super) enum EventualReadRouter {
     Any,
-    Near(RecentWrites),
+    Near(ItemLastWriteTimes),
     Leader,
     Fresh,
 }
@@ -46,7 +46,7 @@ impl From<EventualReadPolicy> for EventualReadRouter {
     fn from(reads: EventualReadPolicy) -> EventualReadRouter {
         match reads {
             EventualReadPolicy::Any => EventualReadRouter::Any,
-            EventualReadPolicy::Near => EventualReadRouter::Near(RecentWrites::new()),
+            EventualReadPolicy::Near => EventualReadRouter::Near(ItemLastWriteTimes::new()),
             EventualReadPolicy::Leader => EventualReadRouter::Leader,
             EventualReadPolicy::Fresh => EventualReadRouter::Fresh,
         }

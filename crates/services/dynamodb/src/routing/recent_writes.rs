@@ -45,15 +45,15 @@ impl RecentWriteScope {
 
 /// A hash table of the last write times of items and partitions.
 #[derive(Debug)]
-pub(super) struct RecentWrites {
+pub(super) struct ItemLastWriteTimes {
     began: Instant,
     /// Each slot's last write time, in milliseconds since `began` plus one; 0 means never.
     slots: Vec<AtomicU64>,
 }
 
-impl RecentWrites {
-    pub(super) fn new() -> RecentWrites {
-        RecentWrites {
+impl ItemLastWriteTimes {
+    pub(super) fn new() -> ItemLastWriteTimes {
+        ItemLastWriteTimes {
             began: Instant::now(),
             slots: (0..SLOTS).map(|_| AtomicU64::new(0)).collect(),
         }
@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn what_was_written_is_recent_for_a_while() {
-        let mut recent = RecentWrites::new();
+        let mut recent = ItemLastWriteTimes::new();
         let partition = PartitionNumber(7);
         let position = RecentWriteScope::Position(partition, 0x1234_5678_9ABC_DEF0);
         assert!(!recent.holds(position));

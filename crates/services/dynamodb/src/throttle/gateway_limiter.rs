@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 use crate::messages::{PartitionResponse, PartitionRpcOperation};
 use crate::model::{IndexNumber, TableNumber};
 use crate::routing::{PartitionClient, TableHashPosition};
-use crate::throttle::{CapacityGrant, ThroughputKind, ThroughputLimit, TokenBucketRequest, UNIT};
+use crate::throttle::{
+    CapacityGrant, ThroughputKind, ThroughputRateAndBurst, TokenBucketRequest, UNIT,
+};
 
 /// A gateway asks the token bucket for 1/N of a second's capacity at a time. The share is small, because capacity that an idle
 /// gateway holds is lost to the other gateways.
@@ -30,7 +32,7 @@ pub(crate) struct ThroughputLimitKey {
 
 /// The throughput capacity that a gateway has obtained from the tables' token buckets in one region, and not yet used.
 #[derive(Default)]
-pub struct GatewayCapacityCache {
+pub struct GatewayPrefetchedCapacity {
     accounts: Mutex<HashMap<ThroughputLimitKey, Arc<GatewayCapacityAllotment>>>,
 }
 
@@ -46,12 +48,17 @@ struct AllotmentBalance {
     /// The gateway's unused capacity, in thousandths of a unit. Negative when requests cost more than the token bucket granted.
     left: i64,
     /// After the token bucket refused capacity: the limit that applied, and the earliest time to retry under that limit.
-    refused: Option<(ThroughputLimit, Instant)>,
+    refused: Option<(ThroughputRateAndBurst, Instant)>,
 }
 
 impl AllotmentBalance {
     /// Whether the request is admitted; none if more capacity must first be requested from the token bucket.
-    fn try_take(&mut self, limit: ThroughputLimit, estimate: u64, now: Instant) -> Option<bool> {
+    fn try_take(
+        &mut self,
+        limit: ThroughputRateAndBurst,
+        estimate: u64,
+        now: Instant,
+    ) -> Option<bool> {
         if self.left > 0 {
             self.left = self.left.saturating_sub_unsigned(estimate);
             return Some(true);
@@ -60,7 +67,7 @@ impl AllotmentBalance {
         (under == limit && now < until).then_some(false)
     }
 
-    fn next_draw(&self, limit: ThroughputLimit, estimate: u64) -> TokenBucketRequest {
+    fn next_draw(&self, limit: ThroughputRateAndBurst, estimate: u64) -> TokenBucketRequest {
         let share = limit.rate.saturating_mul(UNIT) / DRAWS_A_SECOND;
         TokenBucketRequest {
             limit,
@@ -79,7 +86,7 @@ impl AllotmentBalance {
     }
 }
 
-impl GatewayCapacityCache {
+impl GatewayPrefetchedCapacity {
     /// Whether a request is admitted under this throughput limit. `estimate` is its expected cost, in thousandths of a capacity
     /// unit. That is deducted at once, so that concurrent requests cannot all spend the same units.
     pub(crate) async fn admit(
@@ -87,7 +94,7 @@ impl GatewayCapacityCache {
         calls: &PartitionClient,
         table: &str,
         key: ThroughputLimitKey,
-        limit: ThroughputLimit,
+        limit: ThroughputRateAndBurst,
         estimate: u64,
     ) -> bool {
         let account = self.account(key);
@@ -128,7 +135,7 @@ impl GatewayCapacityAllotment {
         self.state.lock().expect("no holder panics")
     }
 
-    fn try_take(&self, limit: ThroughputLimit, estimate: u64) -> Option<bool> {
+    fn try_take(&self, limit: ThroughputRateAndBurst, estimate: u64) -> Option<bool> {
         self.lock().try_take(limit, estimate, Instant::now())
     }
 }
@@ -165,7 +172,7 @@ async fn ask(
 mod tests {
     use super::*;
 
-    const LIMIT: ThroughputLimit = ThroughputLimit {
+    const LIMIT: ThroughputRateAndBurst = ThroughputRateAndBurst {
         rate: 8,
         burst_s: 300,
     };
@@ -199,7 +206,7 @@ mod tests {
         };
         state.take_in(draw, drawn, now);
         assert_eq!(state.try_take(LIMIT, UNIT, now), Some(false));
-        let more = ThroughputLimit { rate: 9, ..LIMIT };
+        let more = ThroughputRateAndBurst { rate: 9, ..LIMIT };
         assert_eq!(state.try_take(more, UNIT, now), None);
         let later = now + Duration::from_millis(100);
         assert_eq!(state.try_take(LIMIT, UNIT, later), None);

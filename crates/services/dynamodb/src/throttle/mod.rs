@@ -9,10 +9,10 @@ mod gateway_limiter;
 mod token_bucket;
 
 pub(crate) use crate::messages::{
-    CapacityGrant, ThroughputKind, ThroughputLimit, TokenBucketRequest,
+    CapacityGrant, ThroughputKind, ThroughputRateAndBurst, TokenBucketRequest,
 };
 
-pub use gateway_limiter::GatewayCapacityCache;
+pub use gateway_limiter::GatewayPrefetchedCapacity;
 pub(crate) use gateway_limiter::ThroughputLimitKey;
 pub(crate) use token_bucket::TableTokenBuckets;
 

@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 
 use crate::model::IndexNumber;
-use crate::throttle::{CapacityGrant, ThroughputKind, ThroughputLimit, TokenBucketRequest, UNIT};
+use crate::throttle::{
+    CapacityGrant, ThroughputKind, ThroughputRateAndBurst, TokenBucketRequest, UNIT,
+};
 
 /// The longest backoff that a token bucket gives a throttled gateway. It bounds how long a raised throughput limit takes to apply.
 const WAIT_MAX_MS: u64 = 250;
@@ -14,7 +16,7 @@ const WAIT_MAX_MS: u64 = 250;
 /// A token bucket of capacity units, whose balance can be negative.
 #[derive(Debug, Clone)]
 pub(crate) struct TokenBucket {
-    limit: ThroughputLimit,
+    limit: ThroughputRateAndBurst,
     /// The token bucket's balance, in thousandths of a capacity unit. Negative when requests cost more than the bucket held.
     level: i64,
     /// When the token bucket's balance was last updated.
@@ -23,7 +25,7 @@ pub(crate) struct TokenBucket {
 
 impl TokenBucket {
     /// Creates a token bucket that starts full.
-    pub(crate) fn full(limit: ThroughputLimit, now_ms: u64) -> TokenBucket {
+    pub(crate) fn full(limit: ThroughputRateAndBurst, now_ms: u64) -> TokenBucket {
         TokenBucket {
             limit,
             level: capacity(limit),
@@ -65,7 +67,7 @@ impl TokenBucket {
     }
 }
 
-fn capacity(limit: ThroughputLimit) -> i64 {
+fn capacity(limit: ThroughputRateAndBurst) -> i64 {
     let units = limit.rate.saturating_mul(limit.burst_s.max(1));
     i64::try_from(units.saturating_mul(UNIT)).unwrap_or(i64::MAX)
 }
@@ -98,12 +100,12 @@ mod tests {
 
     use super::*;
 
-    const ONE: ThroughputLimit = ThroughputLimit {
+    const ONE: ThroughputRateAndBurst = ThroughputRateAndBurst {
         rate: 1,
         burst_s: 300,
     };
 
-    fn draw(limit: ThroughputLimit, owed: u64, want: u64) -> TokenBucketRequest {
+    fn draw(limit: ThroughputRateAndBurst, owed: u64, want: u64) -> TokenBucketRequest {
         TokenBucketRequest { limit, owed, want }
     }
 
@@ -130,7 +132,7 @@ mod tests {
 
     #[test]
     fn a_changed_limit_has_effect_at_once() {
-        let more = ThroughputLimit { rate: 100, ..ONE };
+        let more = ThroughputRateAndBurst { rate: 100, ..ONE };
         let mut bucket = TokenBucket::full(ONE, 0);
         bucket.draw(draw(ONE, 0, 300 * UNIT), 0);
         assert_eq!(bucket.draw(draw(more, 0, UNIT), 0).granted, 0);
@@ -164,7 +166,7 @@ mod tests {
             burst_s in 1_u64..300,
             steps in proptest::collection::vec((0_u64..3_000, 0_u64..10_000_000, 0_u64..5_000), 1..100),
         ) {
-            let limit = ThroughputLimit { rate, burst_s };
+            let limit = ThroughputRateAndBurst { rate, burst_s };
             let mut bucket = TokenBucket::full(limit, 0);
             let mut now = 0;
             let mut used = 0;

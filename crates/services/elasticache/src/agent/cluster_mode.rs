@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, StoredRecord, Txn};
-use quorate_engines::redis::{RedisClient, RedisClusterNode, ReplicaPromotionMode, SLOTS};
+use quorate_engines::redis::{RedisClient, RedisClusterFailoverMode, RedisClusterNode, SLOTS};
 
 use crate::agent::dead_or_busy::silent_primary;
 use crate::agent::election_recording::ElectedPrimary;
@@ -13,8 +13,8 @@ use crate::agent::engine::{CacheServerProcess, RunningEngine};
 use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::resharding::SlotMigrationTarget;
-use crate::decide::cluster_mode::{
-    ClusterModeInputs, ClusterModeStep, bus_port, decide_cluster, has_its_role, is_formed,
+use crate::decide::cluster_member_step::{
+    ClusterModeInputs, RedisClusterMemberStep, bus_port, decide_cluster, has_its_role, is_formed,
     is_primary_lost, knows_all,
 };
 use crate::decide::data_completeness::copied_epoch;
@@ -54,7 +54,7 @@ pub(crate) struct RedisClusterReconcileState {
 }
 
 /// The result of one reconcile pass over the cluster.
-pub(crate) enum ClusterModeReconcileOutcome {
+pub(crate) enum ClusterRoleReconcileOutcome {
     /// The reconcile pass has executed a step that reconfigures the Redis Cluster.
     Busy,
     /// The server does not have its assigned role in the Redis Cluster yet.
@@ -65,7 +65,7 @@ pub(crate) enum ClusterModeReconcileOutcome {
 
 /// How a replica got the cluster's highest configuration epoch.
 #[derive(Debug, PartialEq, Eq)]
-enum ClusterEpochBumpOutcome {
+enum ReplicaPromotionRoute {
     /// The other shards' primaries elected the replica, so it is primary already.
     WonVote,
     /// The replica raised its Redis Cluster epoch without an election. It still has to take over as the shard's primary.
@@ -78,12 +78,12 @@ impl LocalMember {
         &mut self,
         cache: &StoredRecord<Cache>,
         shard: &Shard,
-    ) -> Result<ClusterModeReconcileOutcome, ReconcileError> {
+    ) -> Result<ClusterRoleReconcileOutcome, ReconcileError> {
         let Some(engine) = &mut self.engine else {
-            return Ok(ClusterModeReconcileOutcome::Joins);
+            return Ok(ClusterRoleReconcileOutcome::Joins);
         };
         let CacheServerProcess::Redis(redis) = &engine.server else {
-            return Ok(ClusterModeReconcileOutcome::Joins);
+            return Ok(ClusterRoleReconcileOutcome::Joins);
         };
         let record = &cache.record;
         let nodes = redis.client().cluster_nodes().await?;
@@ -123,7 +123,7 @@ impl LocalMember {
         };
         if let Some(step) = decide_cluster(&facts) {
             self.do_cluster_step(cache, &nodes, step).await?;
-            return Ok(ClusterModeReconcileOutcome::Busy);
+            return Ok(ClusterRoleReconcileOutcome::Busy);
         }
         let served = serves_all(redis.client()).await?;
         self.uncovered = !served;
@@ -133,42 +133,42 @@ impl LocalMember {
             // Check only whether the server has its assigned role, not whether it knows all slots' owners. A replica whose primary
             // is gone may know no owner of its slots, yet may have to take over.
             return Ok(if has_its_role(&facts) {
-                ClusterModeReconcileOutcome::Formed
+                ClusterRoleReconcileOutcome::Formed
             } else {
-                ClusterModeReconcileOutcome::Joins
+                ClusterRoleReconcileOutcome::Joins
             });
         }
-        Ok(ClusterModeReconcileOutcome::Joins)
+        Ok(ClusterRoleReconcileOutcome::Joins)
     }
 
     async fn do_cluster_step(
         &mut self,
         cache: &StoredRecord<Cache>,
         nodes: &[RedisClusterNode],
-        step: ClusterModeStep,
+        step: RedisClusterMemberStep,
     ) -> Result<(), ReconcileError> {
-        if !matches!(step, ClusterModeStep::Move { .. }) {
+        if !matches!(step, RedisClusterMemberStep::Move { .. }) {
             tracing::info!(cache = %cache.id, member = %self.id.folder(), ?step, "cluster");
         }
         let promotion = match &step {
-            ClusterModeStep::TakeOver => Some(ReplicaPromotionMode::TakeOver),
-            ClusterModeStep::FailOver | ClusterModeStep::TestFailover => {
-                Some(ReplicaPromotionMode::Coordinated)
+            RedisClusterMemberStep::TakeOver => Some(RedisClusterFailoverMode::TakeOver),
+            RedisClusterMemberStep::FailOver | RedisClusterMemberStep::TestFailover => {
+                Some(RedisClusterFailoverMode::Coordinated)
             }
             _ => None,
         };
         if let Some(how) = promotion {
-            if how == ReplicaPromotionMode::TakeOver
+            if how == RedisClusterFailoverMode::TakeOver
                 && (!self.is_designated_primary(cache).await?
-                    || self.raise_epoch().await? == ClusterEpochBumpOutcome::WonVote)
+                    || self.raise_epoch().await? == ReplicaPromotionRoute::WonVote)
             {
                 return Ok(());
             }
             return self
-                .promote(cache, how, step == ClusterModeStep::TestFailover)
+                .promote(cache, how, step == RedisClusterMemberStep::TestFailover)
                 .await;
         }
-        if let ClusterModeStep::Move { slots, to, address } = &step {
+        if let RedisClusterMemberStep::Move { slots, to, address } = &step {
             let moved = self.move_slots(cache, nodes, slots, to, *address).await;
             self.note_stall(cache, moved.as_ref().err()).await?;
             return moved;
@@ -178,7 +178,7 @@ impl LocalMember {
         };
         let client = redis.client();
         match step {
-            ClusterModeStep::Elected(config_epoch) => {
+            RedisClusterMemberStep::Elected(config_epoch) => {
                 let election = ElectedPrimary {
                     shard: self.id.shard,
                     elected: self.id.member,
@@ -186,16 +186,16 @@ impl LocalMember {
                 };
                 self.host.take_over(cache, election).await?;
             }
-            ClusterModeStep::SetEpoch(epoch) => client.set_config_epoch(epoch).await?,
-            ClusterModeStep::Meet(at) => client.meet(at, bus_port(at.port())).await?,
-            ClusterModeStep::Forget(node) => {
+            RedisClusterMemberStep::SetEpoch(epoch) => client.set_config_epoch(epoch).await?,
+            RedisClusterMemberStep::Meet(at) => client.meet(at, bus_port(at.port())).await?,
+            RedisClusterMemberStep::Forget(node) => {
                 // Send `CLUSTER FORGET` only if the cached catalog record is current. Cluster gossip may announce a new node before
                 // the catalog view does, and forgetting it would ban it for a minute.
                 if self.has_newest_topology(cache).await? {
                     client.forget(&node).await?;
                 }
             }
-            ClusterModeStep::Follow(primary) => {
+            RedisClusterMemberStep::Follow(primary) => {
                 let leads = nodes.iter().any(|node| node.myself && node.leads);
                 if leads && client.has_keys().await? {
                     // Redis refuses to demote a primary that has keys. Stop the engine; it is reconfigured as a replica before
@@ -205,18 +205,18 @@ impl LocalMember {
                     client.follow(&primary).await?;
                 }
             }
-            ClusterModeStep::AddSlots(ranges) => {
+            RedisClusterMemberStep::AddSlots(ranges) => {
                 let ranges: Vec<(u16, u16)> = ranges.iter().map(|r| (r.first, r.last)).collect();
                 client.add_slots(&ranges).await?;
             }
-            ClusterModeStep::TakeGiven(slots) => {
+            RedisClusterMemberStep::TakeGiven(slots) => {
                 self.claim_released_slots(cache, nodes, &slots).await?
             }
-            ClusterModeStep::NoteSlots(slots) => self.note_slots(cache, &slots).await?,
-            ClusterModeStep::TakeOver
-            | ClusterModeStep::FailOver
-            | ClusterModeStep::TestFailover
-            | ClusterModeStep::Move { .. } => {}
+            RedisClusterMemberStep::NoteSlots(slots) => self.note_slots(cache, &slots).await?,
+            RedisClusterMemberStep::TakeOver
+            | RedisClusterMemberStep::FailOver
+            | RedisClusterMemberStep::TestFailover
+            | RedisClusterMemberStep::Move { .. } => {}
         }
         Ok(())
     }
@@ -263,13 +263,13 @@ impl LocalMember {
     /// `TAKEOVER` raises the epoch only if the replica's own epoch is not the highest known. The replica may be at the highest
     /// itself, and a primary may have raised its own just before it died. So a vote raises the cluster's epoch first, then the
     /// replica's follows. Source: `clusterBumpConfigEpochWithoutConsensus` of Redis 7, and what it was seen to do.
-    async fn raise_epoch(&self) -> Result<ClusterEpochBumpOutcome, ReconcileError> {
+    async fn raise_epoch(&self) -> Result<ReplicaPromotionRoute, ReconcileError> {
         let Some(redis) = self.engine.as_ref().and_then(RunningEngine::redis) else {
             return Err(ReconcileError::Host(String::from("the engine has ended")));
         };
         let client = redis.client();
         let before = client.cluster_epoch().await?;
-        client.promote(ReplicaPromotionMode::Vote).await?;
+        client.promote(RedisClusterFailoverMode::Vote).await?;
         let since = Instant::now();
         // Wait for the failover election to raise the cluster's epoch. A timeout is harmless: Redis delays an election only after a
         // recent one, which raised the epoch too.
@@ -278,10 +278,10 @@ impl LocalMember {
         }
         let is_raised = client.raise_own_epoch().await?;
         if client.info().await?.replica.is_none() {
-            return Ok(ClusterEpochBumpOutcome::WonVote);
+            return Ok(ReplicaPromotionRoute::WonVote);
         }
         if is_raised {
-            return Ok(ClusterEpochBumpOutcome::ToTakeOver);
+            return Ok(ReplicaPromotionRoute::ToTakeOver);
         }
         Err(ReconcileError::Host(String::from(
             "the cluster's epoch did not increase: the replica cannot take over yet",
@@ -293,7 +293,7 @@ impl LocalMember {
     async fn promote(
         &mut self,
         cache: &StoredRecord<Cache>,
-        how: ReplicaPromotionMode,
+        how: RedisClusterFailoverMode,
         ordered: bool,
     ) -> Result<(), ReconcileError> {
         if ordered && !self.begins_test_failover(cache).await? {

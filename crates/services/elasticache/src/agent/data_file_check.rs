@@ -17,9 +17,9 @@ use quorate_integrity::{AofDurableExtent, damage_in_save, has_checksum, saved_at
 
 use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::member_state::{LocalMember, millis};
-use crate::agent::primary_data_loss::PrimaryDataLossRequest;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::decide::failover::{FORGOTTEN_LOST_MS, is_watched};
+use crate::agent::replica_data_preservation::ReplicaDataPreservationRequest;
+use crate::decide::non_sentinel_failover::{FORGOTTEN_LOST_MS, is_watched};
 use crate::events;
 use crate::model::{Cache, MemberLifecycleState, Shard, ShardMember as MemberRecord};
 
@@ -146,7 +146,7 @@ impl LocalMember {
         let has_successor = cache.settings.durable().is_none()
             && (is_damaged || is_empty)
             && self
-                .ask_replicas(shard, PrimaryDataLossRequest::Succeed)
+                .ask_replicas(shard, ReplicaDataPreservationRequest::Succeed)
                 .await;
         Ok(is_damaged || has_successor)
     }

@@ -7,7 +7,9 @@ use quorate_control::{StoredRecord, Txn};
 
 use crate::agent::member_state::LocalMember;
 use crate::events;
-use crate::model::{Cache, CacheKind, MemberLifecycleState, ShardMember as MemberRecord};
+use crate::model::{
+    Cache, CacheApiResourceKind, MemberLifecycleState, ShardMember as MemberRecord,
+};
 
 /// The most attempts to write the data loss event. After a power cut, engines may start long before the catalog has a quorum.
 const ATTEMPTS_MAX: u32 = 600;
@@ -21,7 +23,7 @@ impl LocalMember {
         record: &MemberRecord,
         leads: bool,
     ) {
-        let is_memcached = cache.record.kind == CacheKind::Memcached;
+        let is_memcached = cache.record.kind == CacheApiResourceKind::Memcached;
         let loss = if is_memcached
             && (record.state == MemberLifecycleState::Running || record.incarnation > 0)
         {

@@ -15,7 +15,7 @@ use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::member_state::{LocalMember, millis};
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::decide::failover::AT_ONCE_MS;
+use crate::decide::non_sentinel_failover::AT_ONCE_MS;
 use crate::model::{Cache, Shard};
 
 const IS_WITHDRAWN: &str = "caches.is-withdrawn";
@@ -45,7 +45,7 @@ impl SharedAgentContext {
     /// frozen, not merely busy.
     pub fn route(self: &std::sync::Arc<Self>, router: &mut RpcRouter) {
         super::scrub::route(self, router);
-        super::primary_data_loss::route(self, router);
+        super::replica_data_preservation::route(self, router);
         super::retired_copy_snapshot::route(self, router);
         let lease = self.lease.clone();
         router.on(IS_WITHDRAWN, move |_: AuthenticatedRpcCaller, (): ()| {

@@ -29,7 +29,7 @@ use crate::agent::assignment::MemberId;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::scrub::LastMemberScrub;
 use crate::agent::serverless_memory_limit::host_memory;
-use crate::decide::cluster_mode::bus_port;
+use crate::decide::cluster_member_step::bus_port;
 use crate::events;
 use crate::model::{
     Cache, CacheEngine, HostEngineList, HostSentinelsReport, InstalledCacheVersion,

@@ -18,7 +18,7 @@ const SETTLE_EVERY: Duration = Duration::from_millis(100);
 
 /// The task that reports a serverless cache replica's ECPU usage to the primary, which keeps the shared budget. It ends when this
 /// is dropped.
-pub(crate) struct EcpuUsageReporter {
+pub(crate) struct ReplicaEcpuReportTask {
     primary: SocketAddr,
     _task: JoinSet<()>,
 }
@@ -86,7 +86,7 @@ impl LocalMember {
                 open.front.meter().clone(),
                 self.host.peer_client(cache, primary)?,
             ));
-            open.settling = Some(EcpuUsageReporter {
+            open.settling = Some(ReplicaEcpuReportTask {
                 primary,
                 _task: task,
             });

@@ -11,7 +11,7 @@ use quorate_engines::{EngineExitKind, EngineProcess};
 
 use crate::agent::front_proxy::RunningFrontProxy;
 use crate::agent::serverless_memory_limit::AppliedMemoryLimit;
-use crate::agent::sync_replication::SyncReplicationState;
+use crate::agent::sync_replication::MemberSyncReplicationTracker;
 use crate::decide::data_completeness::{becomes_whole, may_be_promoted};
 use crate::model::Durability;
 use crate::offerings::ConfigDirective;
@@ -46,7 +46,7 @@ pub(crate) struct RunningEngine {
     pub(crate) tls: RedisTlsMode,
     /// The durability setting that the cache server was started with.
     pub(crate) durable: Option<Durability>,
-    pub(crate) sync: SyncReplicationState,
+    pub(crate) sync: MemberSyncReplicationTracker,
     pub(crate) memory: AppliedMemoryLimit,
     pub(crate) started: u32,
     /// The configuration directives that the cache server was started with, and those that it was last given.

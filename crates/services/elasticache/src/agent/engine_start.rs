@@ -17,18 +17,18 @@ use crate::agent::engine::{CacheServerProcess, PRIORITY, RunningEngine, priority
 use crate::agent::front_proxy::inner_tls;
 use crate::agent::marker_file::MemberMarkerFile;
 use crate::agent::member_state::LocalMember;
-use crate::agent::primary_data_loss::PrimaryDataLossRequest;
 use crate::agent::reconcile_loop::ReconcileError;
+use crate::agent::replica_data_preservation::ReplicaDataPreservationRequest;
 use crate::agent::restore::{initial_snapshot, lift_memory_limit};
 use crate::agent::serverless_memory_limit::AppliedMemoryLimit;
 use crate::agent::start_failures::error_summary;
-use crate::agent::sync_replication::SyncReplicationState;
-use crate::agent::{desired_config, memcached_admin};
-use crate::decide::cluster_mode::bus_port;
+use crate::agent::sync_replication::MemberSyncReplicationTracker;
+use crate::agent::{desired_config, memcached_dump_restore};
+use crate::decide::cluster_member_step::bus_port;
 use crate::decide::data_completeness::starts_whole;
 use crate::events;
 use crate::model::{
-    Cache, CacheEngine as EngineKind, CacheKind, Durability, ReportedEngineState, Shard,
+    Cache, CacheApiResourceKind, CacheEngine as EngineKind, Durability, ReportedEngineState, Shard,
     ShardMember as MemberRecord,
 };
 use crate::offerings::ConfigDirective;
@@ -58,7 +58,8 @@ impl LocalMember {
         self.note_end(is_whole && durable.is_some(), has_epoch)?;
         let leads = primary.is_none() && shard.writer() == Some(self.id.member);
         if shard.primary == Some(self.id.member) && !is_whole {
-            self.ask_replicas(shard, PrimaryDataLossRequest::Keep).await;
+            self.ask_replicas(shard, ReplicaDataPreservationRequest::Keep)
+                .await;
         }
         let restores = initial_snapshot(&cache.record, record, leads);
         if let Some(name) = restores
@@ -78,7 +79,7 @@ impl LocalMember {
                 front: None,
                 tls: inner_tls(&cache.record),
                 durable,
-                sync: SyncReplicationState::default(),
+                sync: MemberSyncReplicationTracker::default(),
                 memory: AppliedMemoryLimit::default(),
                 started: record.restarts,
                 started_with: directives.clone(),
@@ -130,7 +131,7 @@ impl LocalMember {
         listen: SocketAddr,
         leads: bool,
     ) -> Result<(), ReconcileError> {
-        if cache.record.kind != CacheKind::Memcached {
+        if cache.record.kind != CacheApiResourceKind::Memcached {
             self.record_log(cache.record.settings.durable().is_some())?;
         }
         self.report_loss(cache, record, leads);
@@ -192,7 +193,7 @@ impl LocalMember {
         let mut given = directives.to_vec();
         let mut refused = BTreeMap::new();
         loop {
-            let started = if cache.kind == CacheKind::Memcached {
+            let started = if cache.kind == CacheApiResourceKind::Memcached {
                 let running = self
                     .start_memcached(cache, listen, &given, extras.is_fronted)
                     .await;
@@ -219,7 +220,7 @@ impl LocalMember {
                 }
                 // Memcached does not say which parameter it rejects, so retry without any of the parameter group's settings.
                 ReconcileError::Engine(EngineError::ExitedEarly { .. })
-                    if cache.kind == CacheKind::Memcached =>
+                    if cache.kind == CacheApiResourceKind::Memcached =>
                 {
                     given = desired_config::directives(cache, &BTreeMap::new());
                     let what = format!("the parameters of {}", cache.settings.parameter_group);
@@ -358,7 +359,8 @@ impl LocalMember {
         if cache.restore_from.is_some()
             && items.exists()
             && let Err(error) =
-                memcached_admin::load(memcached_admin::socket_of(&running), &items).await
+                memcached_dump_restore::load(memcached_dump_restore::socket_of(&running), &items)
+                    .await
         {
             running.process().kill().await;
             return Err(EngineError::io("load the snapshot's items")(error).into());

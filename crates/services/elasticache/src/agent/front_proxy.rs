@@ -14,19 +14,19 @@ use quorate_control::{Endpoint, StoredRecord};
 use quorate_engines::EngineError;
 use quorate_engines::redis::{AGENT_ACCOUNT, RedisTlsMode};
 
-use crate::agent::ecpu_budget::EcpuUsageReporter;
+use crate::agent::ecpu_budget::ReplicaEcpuReportTask;
 use crate::agent::engine::{CacheServerProcess, RunningEngine};
 use crate::agent::member_state::LocalMember;
 use crate::agent::proxy_checked_logins::ProxyCheckedLogins;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::endpoints::main_endpoint_id;
-use crate::model::{Cache, CacheKind, Durability, TransitEncryption};
+use crate::model::{Cache, CacheApiResourceKind, Durability, TransitEncryption};
 
 /// The running proxy in front of a cache node's server, and the settings that it was configured from.
 pub(crate) struct RunningFrontProxy {
     pub(crate) front: FrontProxy,
     pub(crate) terms: FrontProxySettings,
-    pub(crate) settling: Option<EcpuUsageReporter>,
+    pub(crate) settling: Option<ReplicaEcpuReportTask>,
 }
 
 /// The settings from the catalog for the proxy that runs in front of a cache node's server.
@@ -53,7 +53,7 @@ impl LocalMember {
         Ok(settings.transit() == TransitEncryption::Preferred
             || settings.is_serverless()
             || settings.durable() == Some(Durability::Sync)
-            || (settings.transit_encryption && cache.kind == CacheKind::Memcached)
+            || (settings.transit_encryption && cache.kind == CacheApiResourceKind::Memcached)
             || !ProxyCheckedLogins::of(self.host.catalog.view(), cache)?.is_empty())
     }
 

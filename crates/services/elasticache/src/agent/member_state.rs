@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use quorate_base::Epoch;
-use quorate_control::{MemberReconcileOutcome, QUEUED, StoredRecord};
+use quorate_control::{DatabaseMemberReconcileOutcome, QUEUED, StoredRecord};
 use quorate_disposal::{CopyOwner, DisposalReason, RetiredCopyStore};
 use quorate_engines::redis::{RedisPaths, RedisServerInfo};
 use quorate_engines::{EngineError, EngineExitKind};
@@ -26,14 +26,14 @@ use crate::agent::primary_death::PrimaryDeathDetector;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::snapshot::ShardSnapshotTask;
 use crate::agent::start_failures::{FailedStarts, early_end, error_summary};
-use crate::decide::cluster_mode::{successor_of, wait_to_start};
+use crate::decide::cluster_member_step::{successor_of, wait_to_start};
 use crate::decide::data_completeness::{has_its_epoch, may_lack};
-use crate::decide::failover::is_watched;
 use crate::decide::member::{MemberStep, MemberStepInputs, ObservedEngineState};
+use crate::decide::non_sentinel_failover::is_watched;
 use crate::decide::restart_staggering::restart_delay;
 use crate::model::{
-    Cache, CacheKind, CacheRunIntent, MemberLifecycleState, MemberReport, ReportedEngineState,
-    Shard, ShardMember as MemberRecord,
+    Cache, CacheApiResourceKind, CacheRunIntent, MemberLifecycleState, MemberReport,
+    ReportedEngineState, Shard, ShardMember as MemberRecord,
 };
 
 /// One cache node on this host, with the state that its reconcile loop keeps between polls.
@@ -191,19 +191,7 @@ impl LocalMember {
                 started: engine.started,
                 follows: engine.role,
             });
-        let wanted = if is_primary { None } else { primary };
-        let contradicts = self
-            .engine
-            .as_ref()
-            .is_some_and(|engine| engine.role != wanted);
-        self.contradicts_since =
-            contradicts.then(|| self.contradicts_since.unwrap_or_else(Instant::now));
-        let running = self.engine.as_ref();
-        let due = running.is_some_and(|engine| engine.started != record.restarts);
-        self.due_since = due.then(|| self.due_since.unwrap_or_else(Instant::now));
-        let info = running.and_then(|engine| engine.info.as_ref());
-        let followed = info.is_some_and(|info| info.replicas > 0);
-        self.followed_since = followed.then(|| self.followed_since.unwrap_or_else(Instant::now));
+        self.update_timers(record, primary);
         let watched = is_watched(&cache.record, shard);
         let marker = self.marker_or_mended(record)?;
         let is_current = |m: &MemberMarkerFile| m.incarnation == record.incarnation;
@@ -223,7 +211,7 @@ impl LocalMember {
                 ),
             outdated: self.root.exists() && !marker.as_ref().is_some_and(is_current),
             // In cluster mode, the engines manage replication roles among themselves.
-            alone: cache.record.kind == CacheKind::Memcached || settings.cluster_mode,
+            alone: cache.record.kind == CacheApiResourceKind::Memcached || settings.cluster_mode,
             is_primary,
             primary,
             own: record.address,
@@ -259,6 +247,22 @@ impl LocalMember {
         })
     }
 
+    /// Starts or clears the timers of the engine's conditions. `wanted` is the primary that it should follow.
+    fn update_timers(&mut self, record: &MemberRecord, wanted: Option<std::net::SocketAddr>) {
+        let contradicts = self
+            .engine
+            .as_ref()
+            .is_some_and(|engine| engine.role != wanted);
+        self.contradicts_since =
+            contradicts.then(|| self.contradicts_since.unwrap_or_else(Instant::now));
+        let running = self.engine.as_ref();
+        let due = running.is_some_and(|engine| engine.started != record.restarts);
+        self.due_since = due.then(|| self.due_since.unwrap_or_else(Instant::now));
+        let info = running.and_then(|engine| engine.info.as_ref());
+        let followed = info.is_some_and(|info| info.replicas > 0);
+        self.followed_since = followed.then(|| self.followed_since.unwrap_or_else(Instant::now));
+    }
+
     /// The folder's marker. One that is lost is written anew if the record shows that this folder has served, so that its data stays.
     fn marker_or_mended(
         &self,
@@ -287,7 +291,7 @@ impl LocalMember {
         shard: &Shard,
         record: &MemberRecord,
         step: MemberStep,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         match step {
             MemberStep::Leave => return self.leave(cache).await,
             MemberStep::Discard => {
@@ -299,13 +303,13 @@ impl LocalMember {
             MemberStep::Start(primary) => {
                 if let Some(why) = self.backoff_reason(&cache.record, record)? {
                     self.send_report(shard, ReportedEngineState::Down, Some(why));
-                    return Ok(MemberReconcileOutcome::Waiting);
+                    return Ok(DatabaseMemberReconcileOutcome::Waiting);
                 }
                 if primary.is_none() && self.yields_to_replica(&cache.record, shard, record).await?
                 {
                     let why = String::from("its files are damaged, and a replica may take over");
                     self.send_report(shard, ReportedEngineState::Down, Some(why));
-                    return Ok(MemberReconcileOutcome::Waiting);
+                    return Ok(DatabaseMemberReconcileOutcome::Waiting);
                 }
                 let is_restart = primary.is_some() && record.state == MemberLifecycleState::Running;
                 if is_restart
@@ -313,10 +317,10 @@ impl LocalMember {
                         < restart_delay(&self.root, self.host.placed()?.len())
                 {
                     self.send_report(shard, ReportedEngineState::Down, Some(QUEUED.to_owned()));
-                    return Ok(MemberReconcileOutcome::Waiting);
+                    return Ok(DatabaseMemberReconcileOutcome::Waiting);
                 }
                 if self.is_view_stale(cache, shard).await {
-                    return Ok(MemberReconcileOutcome::Done);
+                    return Ok(DatabaseMemberReconcileOutcome::Done);
                 }
                 match self.start(cache, shard, record, primary).await {
                     Err(e @ (ReconcileError::Engine(_) | ReconcileError::Host(_))) => {
@@ -327,7 +331,7 @@ impl LocalMember {
                         if matches!(e, ReconcileError::Engine(EngineError::ExitedEarly { .. })) {
                             self.empty_failing_replica(cache, shard).await?;
                         }
-                        return Ok(MemberReconcileOutcome::Waiting);
+                        return Ok(DatabaseMemberReconcileOutcome::Waiting);
                     }
                     other => other?,
                 }
@@ -347,10 +351,10 @@ impl LocalMember {
             MemberStep::Supervise => return self.supervise(cache, shard, record).await,
             MemberStep::Wait(why) => {
                 self.send_report(shard, ReportedEngineState::Down, Some(why.to_owned()));
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
         }
-        Ok(MemberReconcileOutcome::Done)
+        Ok(DatabaseMemberReconcileOutcome::Done)
     }
 
     /// Whether the local catalog view is stale, and the newest record names another primary for the shard. After a host restart,
@@ -370,22 +374,22 @@ impl LocalMember {
     /// Removes the data folder of a cache node that is no longer in the catalog, once a quorum read confirms that.
     pub(crate) async fn leave_when_gone(
         &mut self,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let caches = self.host.catalog.list::<Cache>().await?;
         if caches.iter().any(|c| self.host.has(&c.record, &self.id)) {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         tracing::info!(member = %self.id.folder(), "this member is no longer needed: it is removed");
         self.discard(&self.replaced("the catalog no longer placed it on this node"))
             .await?;
         self.forget();
-        Ok(MemberReconcileOutcome::Gone)
+        Ok(DatabaseMemberReconcileOutcome::Gone)
     }
 
     async fn leave(
         &mut self,
         cache: &StoredRecord<Cache>,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         if matches!(cache.record.desired, CacheRunIntent::Deleted { .. }) {
             self.discard(&DisposalReason::UserAsked).await?;
             let deleted = self.retired().delete_all_of(&self.owner());
@@ -402,7 +406,7 @@ impl LocalMember {
         };
         self.host.change(cache, None, change).await?;
         self.forget();
-        Ok(MemberReconcileOutcome::Gone)
+        Ok(DatabaseMemberReconcileOutcome::Gone)
     }
 
     fn forget(&self) {

@@ -12,10 +12,12 @@ use quorate_engines::redis::RedisClient;
 use quorate_engines::{EngineError, HostCapacity};
 use quorate_metrics::{MetricRecorder, MetricSubject};
 
-use crate::agent::client_statistics::{COMMAND_METRICS, InternalConnectionCounter, command_totals};
 use crate::agent::engine::{CacheServerProcess, RunningEngine};
 use crate::agent::member_state::LocalMember;
-use crate::model::{Cache, CacheKind, Shard};
+use crate::agent::user_traffic_counts::{
+    COMMAND_METRICS, InternalConnectionCounter, command_totals,
+};
+use crate::model::{Cache, CacheApiResourceKind, Shard};
 use crate::offerings::find_node_type;
 
 /// Gauges read directly from an engine's statistics: name, unit, and the field names in Redis and Memcached.
@@ -270,16 +272,16 @@ impl LocalMember {
         let number = self.id.member.0;
         let (cluster, node) = match record.kind {
             _ if record.settings.serverless.is_some() => return vec![all.with("clusterId", id)],
-            CacheKind::Memcached => (id.clone(), number),
-            CacheKind::LoneNode => (id.clone(), 1),
-            CacheKind::ReplicationGroup if record.settings.cluster_mode => {
+            CacheApiResourceKind::Memcached => (id.clone(), number),
+            CacheApiResourceKind::LoneNode => (id.clone(), 1),
+            CacheApiResourceKind::ReplicationGroup if record.settings.cluster_mode => {
                 (format!("{id}-{:04}-{number:03}", self.id.shard.0), 1)
             }
-            CacheKind::ReplicationGroup => (format!("{id}-{number:03}"), 1),
+            CacheApiResourceKind::ReplicationGroup => (format!("{id}-{number:03}"), 1),
         };
         let cluster = all.with("CacheClusterId", &cluster);
         let mut subjects = vec![cluster.with("CacheNodeId", &format!("{node:04}")), cluster];
-        if record.kind == CacheKind::ReplicationGroup {
+        if record.kind == CacheApiResourceKind::ReplicationGroup {
             let group = all.with("ReplicationGroupId", id);
             let role = if shard.primary == Some(self.id.member) {
                 "Primary"

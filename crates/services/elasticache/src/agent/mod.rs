@@ -5,7 +5,6 @@
 //! reports. Each step starts from what is on disk and in the catalog, so an agent that was killed goes on where it was.
 
 mod assignment;
-mod client_statistics;
 mod cluster_mode;
 mod data_file_check;
 mod data_loss_event;
@@ -24,12 +23,12 @@ mod log_delivery;
 mod main_loop;
 mod marker_file;
 mod member_state;
-mod memcached_admin;
+mod memcached_dump_restore;
 mod metrics;
-mod primary_data_loss;
 mod primary_death;
 mod proxy_checked_logins;
 mod reconcile_loop;
+mod replica_data_preservation;
 mod replica_survey;
 mod resharding;
 mod restore;
@@ -42,14 +41,15 @@ mod start_failures;
 mod steady_state;
 mod switchover;
 mod sync_replication;
+mod user_traffic_counts;
 
 pub use assignment::member_folder;
 pub use dependencies::{AgentConfig, InstalledEngines, SharedAgentContext};
 pub use log_delivery::{CacheLogReader, MemberLogSource};
 pub use main_loop::run_agent;
-pub use primary_data_loss::{PrimaryDataLossRequest, REPLICA_METHOD};
+pub use replica_data_preservation::{REPLICA_METHOD, ReplicaDataPreservationRequest};
 pub use retired_copy_snapshot::RETIRED_SNAPSHOT_METHOD;
-pub use scrub::{COPY_METHOD, LastMemberScrub, MemberCopyStatus};
+pub use scrub::{COPY_METHOD, LastMemberScrub, MemberCopyScrubStatus};
 
 /// The account of clients that ask Sentinels where primaries and replicas are.
 pub use quorate_engines::sentinel::CLIENT_ACCOUNT as SENTINEL_CLIENT;

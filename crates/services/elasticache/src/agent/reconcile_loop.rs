@@ -1,7 +1,9 @@
 //! The reconcile loop of one member: reads the state, decides the next step and executes it, until the member is gone.
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, MemberReconcileOutcome, ReconcilableMember, Txn, key_of};
+use quorate_control::{
+    CatalogError, DatabaseMemberReconcileOutcome, ReconcilableMember, Txn, key_of,
+};
 use quorate_engines::EngineError;
 use quorate_folders::EncryptionError;
 
@@ -41,7 +43,7 @@ impl From<EncryptionError> for ReconcileError {
 impl ReconcilableMember for LocalMember {
     type Error = ReconcileError;
 
-    async fn poll(&mut self) -> Result<MemberReconcileOutcome, ReconcileError> {
+    async fn poll(&mut self) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.encrypted_folder.unlock().await?;
         let ended = self.notice_exit();
         let Some(cache) = self.host.cache_of(&self.id)? else {
@@ -57,7 +59,7 @@ impl ReconcilableMember for LocalMember {
         };
         self.cache_id.clone_from(&cache.id);
         if self.stays_down(&cache.record, &shard).await {
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         if self.engine.is_none() {
             self.distrust_older_disk(&cache).await?;
@@ -80,7 +82,7 @@ impl ReconcilableMember for LocalMember {
             self.encrypted_folder.keep(&name, event).await?;
         }
         if self.cannot_restore(&cache.record, &shard, &record) {
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         }
         let facts = self.facts(&cache, &shard, &record).await?;
         let step = decide_member(&facts);

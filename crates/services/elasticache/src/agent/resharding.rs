@@ -18,7 +18,7 @@ use crate::agent::desired_config::group_settings;
 use crate::agent::engine::RunningEngine;
 use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::decide::cluster_mode::MOVES_MAX;
+use crate::decide::cluster_member_step::MOVES_MAX;
 use crate::decide::memory_fit::{
     decide_space, free_memory, keep_slots, memory_limit, resharding_limit,
 };

@@ -20,7 +20,7 @@ use crate::agent::reconcile_loop::ReconcileError;
 use crate::events;
 use crate::model::{Cache, MemberNumber, ShardNumber};
 
-/// The RPC method. It takes a cache's resource id and whether to scrub first, and returns a [`MemberCopyStatus`] for each member here.
+/// The RPC method. It takes a cache's resource id and whether to scrub first, and returns a [`MemberCopyScrubStatus`] for each member here.
 pub const COPY_METHOD: &str = "cache.copies";
 
 /// Nodes that restart more often than the scrub interval must still scrub.
@@ -39,7 +39,7 @@ pub struct LastMemberScrub {
 
 /// The state of one member's copy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct MemberCopyStatus {
+pub struct MemberCopyScrubStatus {
     /// Its shard.
     pub shard: ShardNumber,
     /// Its number there.
@@ -72,7 +72,7 @@ impl SharedAgentContext {
         &self,
         resource_id: &str,
         scrubs: bool,
-    ) -> Result<Vec<MemberCopyStatus>, ReconcileError> {
+    ) -> Result<Vec<MemberCopyScrubStatus>, ReconcileError> {
         let mut copies = Vec::new();
         for id in self
             .placed()?
@@ -91,7 +91,7 @@ impl SharedAgentContext {
                 .await
                 .ok()
                 .filter(|it| !it.loading);
-            copies.push(MemberCopyStatus {
+            copies.push(MemberCopyScrubStatus {
                 shard: id.shard,
                 member: id.member,
                 offset: info.as_ref().map(|it| it.offset),

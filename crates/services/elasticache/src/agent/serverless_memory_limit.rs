@@ -7,7 +7,7 @@ use quorate_engines::{EngineError, HostCapacity};
 
 use crate::agent::engine::{CacheServerProcess, RunningEngine};
 use crate::agent::member_state::LocalMember;
-use crate::agent::memcached_admin;
+use crate::agent::memcached_dump_restore;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::decide::serverless_memory_limit::{HostMemory, capacity_of, decide_memory};
 use crate::model::{Cache, HostEngineList, Shard};
@@ -97,8 +97,11 @@ impl RunningEngine {
                 Ok((used, limit))
             }
             CacheServerProcess::Memcached(server) => {
-                let limited =
-                    memcached_admin::limit_memory(memcached_admin::socket_of(server), decide).await;
+                let limited = memcached_dump_restore::limit_memory(
+                    memcached_dump_restore::socket_of(server),
+                    decide,
+                )
+                .await;
                 limited.map_err(EngineError::io("limit the memory of Memcached"))
             }
         }

@@ -23,9 +23,10 @@ use tokio::time::Instant;
 
 use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::agent::{engine, memcached_admin};
+use crate::agent::{engine, memcached_dump_restore};
 use crate::model::{
-    Cache, CacheKind, CacheRunIntent, QueuedCacheOperation, Shard, Snapshot, SnapshotStatus,
+    Cache, CacheApiResourceKind, CacheRunIntent, QueuedCacheOperation, Shard, Snapshot,
+    SnapshotStatus,
 };
 
 /// The timeout for writing an RDB file. It covers a background save that is already in progress, and then the snapshot's own.
@@ -154,7 +155,7 @@ impl LocalMember {
             Some(at) if !leads => Some(self.host.peer_client(cache, at)?),
             _ => None,
         };
-        let server = SnapshotSourceServer {
+        let server = CacheServerToSnapshot {
             client,
             primary,
             memcached: self
@@ -162,7 +163,7 @@ impl LocalMember {
                 .as_ref()
                 .and_then(|engine| match &engine.server {
                     engine::CacheServerProcess::Memcached(server) => {
-                        Some(memcached_admin::socket_of(server).to_owned())
+                        Some(memcached_dump_restore::socket_of(server).to_owned())
                     }
                     engine::CacheServerProcess::Redis(_) => None,
                 }),
@@ -195,8 +196,12 @@ impl LocalMember {
         tracing::info!(snapshot = %taking.name, member = %self.id.folder(), ?outcome, "an attempt at a snapshot has ended");
         let from = shard.members.get(&member).map(|record| {
             let cluster = match cache.record.kind {
-                CacheKind::ReplicationGroup => record.cluster_id_in(&cache.id, None, member),
-                CacheKind::LoneNode | CacheKind::Memcached => cache.id.clone(),
+                CacheApiResourceKind::ReplicationGroup => {
+                    record.cluster_id_in(&cache.id, None, member)
+                }
+                CacheApiResourceKind::LoneNode | CacheApiResourceKind::Memcached => {
+                    cache.id.clone()
+                }
             };
             (cluster, self.host.config.node.zone())
         });
@@ -237,7 +242,7 @@ impl LocalMember {
 }
 
 /// The cache server from which a snapshot is taken.
-struct SnapshotSourceServer {
+struct CacheServerToSnapshot {
     client: RedisClient,
     /// A client of the shard's primary, if this server is a replica.
     primary: Option<RedisClient>,
@@ -250,7 +255,7 @@ struct SnapshotSourceServer {
     link: PathBuf,
 }
 
-impl SnapshotSourceServer {
+impl CacheServerToSnapshot {
     async fn take(
         &self,
         archive: &Archive,
@@ -285,7 +290,7 @@ impl SnapshotSourceServer {
     /// Makes the server save, and returns once a file begun after that command is hard-linked.
     async fn save(&self) -> Result<(), SnapshotAttemptError> {
         if let Some(socket) = &self.memcached {
-            return memcached_admin::save(socket, &self.link)
+            return memcached_dump_restore::save(socket, &self.link)
                 .await
                 .map_err(io_error("save the items"));
         }

@@ -30,7 +30,7 @@ const CHARACTERS_MAX: usize = 400;
 
 /// The settings that a cache server was started with, limited to those that users can change.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct UserChangeableStartSettings {
+struct AttemptedStartSettings {
     directives: Vec<ConfigDirective>,
     version: String,
     restarts: u32,
@@ -47,7 +47,7 @@ pub(crate) struct FailedStarts {
     is_notified: bool,
     /// Whether the member has already given up its files for these failures.
     is_emptied: bool,
-    given: UserChangeableStartSettings,
+    given: AttemptedStartSettings,
 }
 
 impl LocalMember {
@@ -159,8 +159,8 @@ impl LocalMember {
         &self,
         cache: &Cache,
         record: &MemberRecord,
-    ) -> Result<UserChangeableStartSettings, ReconcileError> {
-        Ok(UserChangeableStartSettings {
+    ) -> Result<AttemptedStartSettings, ReconcileError> {
+        Ok(AttemptedStartSettings {
             directives: desired_config::directives(
                 cache,
                 &desired_config::group_settings(self.host.catalog.view(), cache)?,

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use quorate_control::{MemberReconcileOutcome, StoredRecord};
+use quorate_control::{DatabaseMemberReconcileOutcome, StoredRecord};
 
-use crate::agent::cluster_mode::ClusterModeReconcileOutcome;
+use crate::agent::cluster_mode::ClusterRoleReconcileOutcome;
 use crate::agent::engine::{CacheServerProcess, PRIORITY, RunningEngine, priority};
 use crate::agent::marker_file::MemberMarkerFile;
 use crate::agent::member_state::{LocalMember, millis};
@@ -22,7 +22,7 @@ impl LocalMember {
         cache: &StoredRecord<Cache>,
         shard: &Shard,
         record: &MemberRecord,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         if let Some(marker) = MemberMarkerFile::read(&self.root)? {
             let listen = SocketAddr::new(self.host.config.engine_ip, marker.port);
             let started = self.engine.as_ref().map_or(record.started, |e| e.started);
@@ -58,9 +58,11 @@ impl LocalMember {
             self.allow_votes(cache, shard).await?;
             self.keep_in_sync(cache, shard).await?;
             match reconciled {
-                ClusterModeReconcileOutcome::Busy => return Ok(MemberReconcileOutcome::Done),
-                ClusterModeReconcileOutcome::Joins => joins = true,
-                ClusterModeReconcileOutcome::Formed => {}
+                ClusterRoleReconcileOutcome::Busy => {
+                    return Ok(DatabaseMemberReconcileOutcome::Done);
+                }
+                ClusterRoleReconcileOutcome::Joins => joins = true,
+                ClusterRoleReconcileOutcome::Formed => {}
             }
         } else {
             self.note_lost_primary(cache);
@@ -99,9 +101,9 @@ impl LocalMember {
             && shard.coordinated.is_none()
             && self.taking.is_none();
         Ok(if is_settled && !needs_polls {
-            MemberReconcileOutcome::Idle
+            DatabaseMemberReconcileOutcome::Idle
         } else {
-            MemberReconcileOutcome::Steady
+            DatabaseMemberReconcileOutcome::Steady
         })
     }
 

@@ -31,7 +31,7 @@ type InSyncReplicaSet = BTreeSet<MemberNumber>;
 
 /// A durable cache member's synchronous replication state, kept while its engine runs.
 #[derive(Default)]
-pub(crate) struct SyncReplicationState {
+pub(crate) struct MemberSyncReplicationTracker {
     /// On a primary: the epoch and the in-sync replicas that it last wrote to the catalog.
     recorded: Option<(Epoch, InSyncReplicaSet)>,
     /// The primary's count of full resyncs when its replicas' append-only files were last checked for completeness.
@@ -40,10 +40,10 @@ pub(crate) struct SyncReplicationState {
     follows: Option<(Epoch, SocketAddr)>,
 }
 
-impl SyncReplicationState {
+impl MemberSyncReplicationTracker {
     /// Resets the synchronous replication state, because a newly started proxy (front) has none of it.
     pub(crate) fn reset_sync_state(&mut self) {
-        *self = SyncReplicationState::default();
+        *self = MemberSyncReplicationTracker::default();
     }
 }
 

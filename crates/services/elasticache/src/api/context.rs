@@ -2,8 +2,8 @@
 
 use quorate_base::{AccountId, Arn, Revision};
 use quorate_control::{Catalog, EndpointAddress, Record, StoredRecord, Txn, retry};
+use quorate_wire::parameter_tables::QueryActionParams;
 use quorate_wire::query::QueryParams;
-use quorate_wire::request_parameters::QueryActionParams;
 
 use crate::api::region::ElastiCacheApiDependencies;
 use crate::api::{ElastiCacheError, ErrorResourceKind, Result};

@@ -1,6 +1,6 @@
 //! The one table from action names to handlers.
 
-use crate::api::request_params::TABLES;
+use crate::api::request_param_tables::TABLES;
 use crate::api::{
     ElastiCacheError, Reply, RequestContext, cache_cluster, engines, event,
     node_type_modifications, parameter_group, replication_group, serverless, snapshot,

@@ -3,7 +3,6 @@
 //! Owns AWS's action names, parameter names, shapes and error codes. Handlers validate, write intent to the catalog and
 //! describe it; they start nothing. Must not know how intent is carried out.
 
-mod cache;
 mod cache_cluster;
 mod context;
 mod dispatch;
@@ -17,9 +16,10 @@ mod permission_rules;
 mod permissions;
 mod region;
 mod replication_group;
-pub mod request_params;
+pub mod request_param_tables;
 mod serverless;
 mod service;
+mod shared_cache_logic;
 mod snapshot;
 mod sns_messages;
 mod subnet_group;

@@ -2,7 +2,7 @@
 
 use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::CacheInventory;
+use crate::api::shared_cache_logic::CacheInventory;
 use crate::api::{Reply, RequestContext, refused};
 use crate::offerings::{find_node_type, node_types};
 

@@ -11,8 +11,8 @@ use quorate_wire::query::QueryParseError;
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::CacheInventory;
 use crate::api::engines::AvailableEngines;
+use crate::api::shared_cache_logic::CacheInventory;
 use crate::api::{
     ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, refused,
     validation,

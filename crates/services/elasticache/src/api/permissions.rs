@@ -10,9 +10,9 @@ use quorate_wire::call_permissions::{
 use quorate_wire::model::OperationEnum;
 use quorate_wire::query_resource_rules::{mentions, with_request_tags};
 
-use crate::api::cache::CacheInventory;
 use crate::api::model::{Op, member as m};
 use crate::api::permission_rules::{ArnResourceKind, IamResourceUse, rule};
+use crate::api::shared_cache_logic::CacheInventory;
 use crate::api::{RequestContext, Result, parameter_group};
 use crate::model::{Cache, ParameterGroup, Snapshot, SubnetGroup, Tag, User, UserGroup};
 

@@ -1,6 +1,6 @@
 //! The messages that ElastiCache publishes to SNS.
 
-use quorate_wire::request_parameters::ParameterBackedRecord;
+use quorate_wire::parameter_tables::ParameterBackedRecord;
 use serde_json::{Value, json};
 
 use crate::model::{CacheSettings, Event};

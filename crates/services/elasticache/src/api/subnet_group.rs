@@ -7,7 +7,7 @@ use quorate_wire::subnet_group_layout::{OWN_VPC, SubnetGroupSubnets, one_in_each
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::CacheInventory;
+use crate::api::shared_cache_logic::CacheInventory;
 use crate::api::{
     ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, validation,
 };

@@ -5,7 +5,7 @@ use quorate_control::{Record, StoredRecord, Txn, retry};
 use quorate_wire::query::QueryParams;
 use quorate_wire::tags::{check_tag_count, put_tags, read_tags, tag_list};
 
-use crate::api::cache::CacheInventory;
+use crate::api::shared_cache_logic::CacheInventory;
 use crate::api::{ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, snapshot};
 use crate::model::{Cache, ParameterGroup, Snapshot, SubnetGroup, Tag, User, UserGroup};
 

@@ -4,7 +4,7 @@ use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::{change, shard_name};
-use crate::decide::failover::{decide_replacement_primary, decide_successor};
+use crate::decide::non_sentinel_failover::{decide_replacement_primary, decide_successor};
 use crate::events;
 use crate::model::{Cache, QueuedCacheOperation, ShardNumber};
 

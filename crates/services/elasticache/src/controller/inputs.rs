@@ -8,7 +8,7 @@ use quorate_control::{CatalogError, DecodedTableCache, Endpoint, NodeRoster, Sto
 
 use crate::controller::ControllerConfig;
 use crate::decide::endpoints::{ObservedMemberStates, ObservedServerState};
-use crate::decide::failover::ShardMemberReports;
+use crate::decide::non_sentinel_failover::ShardMemberReports;
 use crate::decide::placement::PlacementCandidate;
 use crate::model::{
     Cache, CacheEngine, HostEngineList, HostSentinelsReport, MemberNumber, MemberReport,

@@ -4,12 +4,12 @@ use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::{change, shard_name, zones_beside};
-use crate::decide::failover::decide_replacement_primary;
+use crate::decide::non_sentinel_failover::decide_replacement_primary;
 use crate::decide::placement::decide_placement;
 use crate::decide::status_transitions::unsettled;
 use crate::model::{
-    Cache, CacheKind, CacheStatus, MemberLifecycleState, MemberNumber, QueuedCacheOperation, Shard,
-    ShardMember,
+    Cache, CacheApiResourceKind, CacheStatus, MemberLifecycleState, MemberNumber,
+    QueuedCacheOperation, Shard, ShardMember,
 };
 
 /// How long the host of a serverless Memcached may be down before the cache moves to another. It is short: the cache has only one
@@ -61,7 +61,7 @@ fn lost_member(world: &ControllerInputs, cache: &Cache, shard: &Shard) -> Option
         .primary_member()
         .and_then(|primary| primary.node.as_ref())
         .is_some_and(|node| world.roster.is_alive(node));
-    let memcached = cache.kind == CacheKind::Memcached;
+    let memcached = cache.kind == CacheApiResourceKind::Memcached;
     if !memcached && !has_source {
         return None;
     }

@@ -3,7 +3,6 @@
 //! Places members, carries changes out step by step, keeps endpoints and statuses. Sentinel or the cluster elects a shard's
 //! primary. The controller chooses it where a cluster has too few primaries for a vote, or no Sentinel knows a replica.
 
-mod cluster_mode;
 mod config;
 mod endpoints;
 mod failover;
@@ -14,6 +13,7 @@ mod plan;
 mod reconcile;
 mod snapshot_maintenance;
 mod snapshots;
+mod takeover_and_resharding;
 #[cfg(test)]
 mod tests;
 

@@ -8,11 +8,11 @@ use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::{change, shard_name};
 use crate::controller::snapshots::plan_snapshot;
 use crate::decide::endpoints::ObservedServerState;
-use crate::decide::failover::is_primary_gone;
 use crate::decide::memory_fit::memory_limit;
+use crate::decide::non_sentinel_failover::is_primary_gone;
 use crate::decide::status_transitions::unsettled;
 use crate::model::{
-    Cache, CacheKind, CacheStatus, MemberLifecycleState, MemberNumber, PendingChanges,
+    Cache, CacheApiResourceKind, CacheStatus, MemberLifecycleState, MemberNumber, PendingChanges,
     QueuedCacheOperation, ReportedEngineState, ShardNumber, TransitEncryption,
 };
 
@@ -87,7 +87,9 @@ pub(crate) fn plan_order(
         | QueuedCacheOperation::RemoveShards(_) => return None,
     };
     record.orders.remove(0);
-    if record.kind == CacheKind::Memcached && matches!(order, QueuedCacheOperation::Remove(..)) {
+    if record.kind == CacheApiResourceKind::Memcached
+        && matches!(order, QueuedCacheOperation::Remove(..))
+    {
         record.configuration_version += 1;
     }
     Some(change(
@@ -189,7 +191,7 @@ fn apply(record: &mut Cache, pending: PendingChanges, world: &ControllerInputs) 
     if let Some(node_type) = pending.node_type {
         // Redis changes its memory limit while it runs; Memcached needs a restart.
         record.settings.node_type = node_type;
-        restarts |= record.kind == CacheKind::Memcached;
+        restarts |= record.kind == CacheApiResourceKind::Memcached;
     }
     if let Some(version) = pending.engine_version {
         record.settings.engine = pending.engine.unwrap_or(record.settings.engine);

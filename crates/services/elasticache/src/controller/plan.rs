@@ -4,13 +4,13 @@ use quorate_base::ZoneName;
 use quorate_control::{Endpoint, PlannedCatalogChange, StoredRecord, Txn};
 use quorate_kms::UnusableKeyRecord;
 
-use crate::controller::cluster_mode::{plan_cluster, plan_takeover};
 use crate::controller::endpoints::plan_endpoints;
 use crate::controller::failover::plan_failover;
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::member_relocation::{plan_departure, plan_replacement};
 use crate::controller::modify::{plan_modification, plan_order};
 use crate::controller::snapshots::{plan_daily, plan_restored, plan_snapshot};
+use crate::controller::takeover_and_resharding::{plan_cluster, plan_takeover};
 use crate::decide::placement::decide_placement;
 use crate::decide::status_transitions::decide_status;
 use crate::events::add_event;

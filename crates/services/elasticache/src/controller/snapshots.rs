@@ -11,7 +11,7 @@ use crate::decide::endpoints::ObservedServerState;
 use crate::decide::snapshot::{SnapshotStep, decide_snapshot_step};
 use crate::events::add_event;
 use crate::model::{
-    Cache, CacheKind, CacheRunIntent, CacheStatus, MemberLifecycleState, MemberNumber,
+    Cache, CacheApiResourceKind, CacheRunIntent, CacheStatus, MemberLifecycleState, MemberNumber,
     QueuedCacheOperation, ReportedEngineState, ShardNumber, Snapshot, SnapshotStatus,
     SnapshotTrigger,
 };
@@ -72,8 +72,8 @@ pub(crate) fn plan_snapshot(
 fn outcome(stored: &StoredRecord<Cache>, name: &str, outcome: &str) -> String {
     let what = match stored.record.kind {
         _ if stored.record.settings.is_serverless() => "serverless cache",
-        CacheKind::ReplicationGroup => "replication group",
-        CacheKind::LoneNode | CacheKind::Memcached => "cache cluster",
+        CacheApiResourceKind::ReplicationGroup => "replication group",
+        CacheApiResourceKind::LoneNode | CacheApiResourceKind::Memcached => "cache cluster",
     };
     let id = &stored.id;
     format!("Snapshot {outcome} for snapshot with ID '{name}' of {what} with ID '{id}'")

@@ -20,7 +20,7 @@ use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::plan_cache;
 use crate::decide::fixture;
 use crate::model::{
-    Cache, CacheEngine, CacheKind, CacheRunIntent, CacheStatus, Event, HostEngineList,
+    Cache, CacheApiResourceKind, CacheEngine, CacheRunIntent, CacheStatus, Event, HostEngineList,
     HostSentinelsReport, InstalledCacheVersion, MemberLifecycleState, MemberNumber, MemberReport,
     NodeSentinelAddresses, QueuedCacheOperation, ReplicationLink, ReportedEngineState,
     SentinelCacheView, ShardMember, ShardNumber, ShardSnapshotAttempt, Snapshot, SnapshotStatus,

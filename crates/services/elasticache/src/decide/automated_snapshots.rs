@@ -137,7 +137,7 @@ pub fn chosen_for_snapshots(id: &str, cache: &Cache) -> Option<(ShardNumber, Mem
 mod tests {
     use super::*;
     use crate::decide::fixture;
-    use crate::model::CacheKind;
+    use crate::model::CacheApiResourceKind;
 
     fn at(text: &str) -> UnixMillis {
         UnixMillis::from_iso8601(text).unwrap()
@@ -195,7 +195,7 @@ mod tests {
                     final_snapshot: None,
                 }
             },
-            |c| c.kind = CacheKind::Memcached,
+            |c| c.kind = CacheApiResourceKind::Memcached,
             |c| c.restore_from = Some(String::from("s")),
         ];
         for (number, change) in changes.into_iter().enumerate() {

@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::promotion_safety::{ServerDataIntegrity, may_promote, witnesses};
-use crate::decide::failover::{ShardMemberReports, is_primary_gone, saw_death};
+use crate::decide::non_sentinel_failover::{ShardMemberReports, is_primary_gone, saw_death};
 use crate::model::{
     CacheShardLayout, MemberLifecycleState, MemberNumber, MemberReport, ReplicationLink,
     ReportedEngineState, Shard, ShardNumber,

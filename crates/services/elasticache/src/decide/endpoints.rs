@@ -14,7 +14,7 @@ use quorate_control::{
 };
 
 use crate::model::{
-    Cache, CacheKind, CacheRunIntent, MemberLifecycleState, MemberNumber, MemberReport,
+    Cache, CacheApiResourceKind, CacheRunIntent, MemberLifecycleState, MemberNumber, MemberReport,
     ReportedEngineState, Shard, ShardMember, ShardNumber,
 };
 
@@ -201,7 +201,7 @@ fn main_endpoint(
             ..endpoint(at, writer(cache).into_iter().collect(), epoch)
         };
     }
-    if cache.kind == CacheKind::Memcached {
+    if cache.kind == CacheApiResourceKind::Memcached {
         return Endpoint {
             protocol: RelayedProtocol::Memcached,
             cluster: Some(configuration(cache, present, gateway)),
@@ -412,7 +412,7 @@ mod tests {
     #[test]
     fn a_lone_node_has_one_endpoint() {
         let mut cache = cache(1);
-        cache.kind = CacheKind::LoneNode;
+        cache.kind = CacheApiResourceKind::LoneNode;
         cache.reader = None;
         let members = &mut cache.topology.shards.get_mut(&SHARD).unwrap().members;
         members.get_mut(&MemberNumber(1)).unwrap().endpoint = cache.endpoint;

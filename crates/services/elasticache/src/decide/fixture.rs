@@ -6,9 +6,9 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, UnixMillis};
 
 use crate::model::{
-    Cache, CacheEngine, CacheKind, CacheRunIntent, CacheSettings, CacheShardLayout, CacheStatus,
-    ClientAuth, MemberLifecycleState, MemberNumber, PendingChanges, Shard, ShardMember,
-    ShardNumber, Snapshot, SnapshotStatus, SnapshotTrigger,
+    Cache, CacheApiResourceKind, CacheEngine, CacheRunIntent, CacheSettings, CacheShardLayout,
+    CacheStatus, ClientAuth, MemberLifecycleState, MemberNumber, PendingChanges, Shard,
+    ShardMember, ShardNumber, Snapshot, SnapshotStatus, SnapshotTrigger,
 };
 
 /// Where the engine of a fixture's member listens.
@@ -34,7 +34,7 @@ pub(crate) fn cache(members: u16) -> Cache {
         shard.members.insert(MemberNumber(number), member);
     }
     Cache {
-        kind: CacheKind::ReplicationGroup,
+        kind: CacheApiResourceKind::ReplicationGroup,
         resource_id: String::from("cache-ABCDEFGHIJKLMNOPQRST"),
         created_at: UnixMillis(0),
         settings: settings(CacheEngine::Redis, members),
@@ -62,7 +62,7 @@ pub(crate) fn cache(members: u16) -> Cache {
 /// A Memcached cluster whose nodes all run.
 pub(crate) fn memcached(nodes: u16) -> Cache {
     let mut cache = cache(nodes);
-    cache.kind = CacheKind::Memcached;
+    cache.kind = CacheApiResourceKind::Memcached;
     cache.settings = settings(CacheEngine::Memcached, nodes);
     cache.reader = None;
     for shard in cache.topology.shards.values_mut() {

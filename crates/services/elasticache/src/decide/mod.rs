@@ -3,16 +3,16 @@
 //! Owns what follows from a record and from what was observed. Must not do I/O or read a clock.
 
 pub mod automated_snapshots;
-pub mod cluster_mode;
+pub mod cluster_member_step;
 pub mod cluster_takeover;
 pub mod data_completeness;
 pub mod endpoints;
-pub mod failover;
 #[cfg(test)]
 pub(crate) mod fixture;
 pub mod in_sync_replicas;
 pub mod member;
 pub mod memory_fit;
+pub mod non_sentinel_failover;
 pub mod placement;
 pub(crate) mod promotion_safety;
 pub(crate) mod restart_staggering;

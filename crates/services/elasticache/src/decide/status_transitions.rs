@@ -2,7 +2,7 @@
 
 use crate::decide::endpoints::{ObservedMemberStates, ObservedServerState};
 use crate::model::{
-    Cache, CacheKind, CacheRunIntent, CacheStatus, MemberLifecycleState, MemberNumber,
+    Cache, CacheApiResourceKind, CacheRunIntent, CacheStatus, MemberLifecycleState, MemberNumber,
     SentinelCacheView, Shard, ShardMember, ShardNumber, TransitEncryption,
 };
 
@@ -46,7 +46,7 @@ fn is_settled(
     member: &ShardMember,
     sight: ObservedServerState,
 ) -> bool {
-    let leads = cache.kind == CacheKind::Memcached || shard.primary == Some(number);
+    let leads = cache.kind == CacheApiResourceKind::Memcached || shard.primary == Some(number);
     let role = match sight {
         ObservedServerState::Leads => leads,
         ObservedServerState::Follows { linked } => !leads && linked,
@@ -74,7 +74,7 @@ pub fn can_fail_over(cache: &Cache, seen: &[SentinelCacheView]) -> bool {
     let running = members.filter(|(_, member)| member.state == MemberLifecycleState::Running);
     let replicas = running.count();
     let knows = |w: &&SentinelCacheView| w.others > 0 && usize::from(w.replicas) >= replicas;
-    let watched = cache.kind == CacheKind::ReplicationGroup
+    let watched = cache.kind == CacheApiResourceKind::ReplicationGroup
         && cache.settings.automatic_failover
         && !cache.settings.cluster_mode
         && replicas > 0;
@@ -131,8 +131,10 @@ pub fn decide_status(
         CacheStatus::Creating if unmade => return None,
         CacheStatus::Creating => match cache.kind {
             _ if cache.settings.is_serverless() => Some("Serverless cache created"),
-            CacheKind::ReplicationGroup => Some("Replication group created"),
-            CacheKind::LoneNode | CacheKind::Memcached => Some("Cache cluster created"),
+            CacheApiResourceKind::ReplicationGroup => Some("Replication group created"),
+            CacheApiResourceKind::LoneNode | CacheApiResourceKind::Memcached => {
+                Some("Cache cluster created")
+            }
         },
         CacheStatus::Modifying if cache.pending.apply_now && !cache.pending.is_empty() => {
             return None;

@@ -19,7 +19,7 @@ use crate::model::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cache {
     /// The kind of resource that the API shows this cache as.
-    pub kind: CacheKind,
+    pub kind: CacheApiResourceKind,
     /// The cache's unique id, as in `cache-ABCDEFGHIJKLMNOPQRST`. It is never reused, because it names the cache's folders on
     /// nodes.
     pub resource_id: String,
@@ -68,7 +68,7 @@ pub struct Cache {
 /// The kind of resource that the API shows a cache as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum CacheKind {
+pub enum CacheApiResourceKind {
     /// A replication group. The API also shows each of its nodes as a cache cluster.
     ReplicationGroup,
     /// A Redis or Valkey cluster of one node, in no group.
@@ -190,7 +190,7 @@ impl Cache {
     /// Whether snapshots of it can be taken. As at AWS, Memcached has them only in a serverless cache.
     #[must_use]
     pub fn has_snapshots(&self) -> bool {
-        self.kind != CacheKind::Memcached || self.settings.is_serverless()
+        self.kind != CacheApiResourceKind::Memcached || self.settings.is_serverless()
     }
 }
 

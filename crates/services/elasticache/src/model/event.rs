@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Record, TimestampedEvent};
+use quorate_control::{ExpiringEventRecord, Record};
 
 /// One event. Id in the catalog: `{millis:013}-{random}`, so that ids order by time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +43,7 @@ impl Record for Event {
     const VERSION: u32 = 1;
 }
 
-impl TimestampedEvent for Event {
+impl ExpiringEventRecord for Event {
     fn at(&self) -> UnixMillis {
         self.at
     }

@@ -18,7 +18,7 @@ mod topology;
 mod users;
 
 pub use cache::{
-    Cache, CacheKind, CacheRunIntent, PendingChanges, PendingMemcachedNodeChange,
+    Cache, CacheApiResourceKind, CacheRunIntent, PendingChanges, PendingMemcachedNodeChange,
     QueuedCacheOperation,
 };
 pub use event::{CacheEventSourceType, Event};
@@ -38,8 +38,8 @@ pub use snapshot::{ShardSnapshotAttempt, Snapshot, SnapshotStatus, SnapshotTrigg
 pub use status::CacheStatus;
 pub use subnet_group::SubnetGroup;
 pub use topology::{
-    CacheShardLayout, InSyncReplicas, MemberLifecycleState, MemberNumber, PlannedSwitchover, Shard,
-    ShardMember, ShardNumber, SlotRange,
+    CacheShardLayout, DurableShardAckSet, MemberLifecycleState, MemberNumber, PlannedSwitchover,
+    Shard, ShardMember, ShardNumber, SlotRange,
 };
 pub use users::{User, UserGroup, UserStatus};
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_base::ZoneName;
-use quorate_wire::request_parameters::UnmappedParameters;
+use quorate_wire::parameter_tables::UnmappedParameters;
 
 use crate::model::{CacheEngine, ServerlessSettings};
 

@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::Record;
 
-use crate::model::{CacheKind, CacheSettings, MemberNumber, ShardNumber, SlotRange, Tag};
+use crate::model::{
+    CacheApiResourceKind, CacheSettings, MemberNumber, ShardNumber, SlotRange, Tag,
+};
 
 /// A snapshot. Id in the catalog: its name, in lower case. Its bytes are in the archive, under
 /// `elasticache/snapshot/RESOURCE-ID/NAME/MILLIS/SHARD-ATTEMPT.rdb`: no object's name is used twice, also when a later
@@ -19,7 +21,7 @@ pub struct Snapshot {
     /// The source cache's `resource_id`, which distinguishes it from a later cache of the same name.
     pub resource_id: String,
     /// The kind of the source cache.
-    pub kind: CacheKind,
+    pub kind: CacheApiResourceKind,
     /// The cache's settings at the time.
     pub settings: CacheSettings,
     /// The name of the cache snapshot that this one was copied from, if it is a copy.

@@ -59,8 +59,8 @@ pub struct Shard {
     #[serde(default)]
     pub slots_wanted: Option<Vec<SlotRange>>,
     /// Of a durable cache: the replicas that may be promoted.
-    #[serde(default, skip_serializing_if = "InSyncReplicas::is_unused")]
-    pub in_sync: InSyncReplicas,
+    #[serde(default, skip_serializing_if = "DurableShardAckSet::is_unused")]
+    pub in_sync: DurableShardAckSet,
     /// When its primary last started with less than it had, and so replaced its replicas' data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_at: Option<UnixMillis>,
@@ -69,7 +69,7 @@ pub struct Shard {
 /// The replicas whose acknowledgements a durable shard's primary waits for. The primary adds a replica only after it has begun to
 /// wait for it, and removes one before it stops waiting.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct InSyncReplicas {
+pub struct DurableShardAckSet {
     /// The in-sync replicas, each of which has every acknowledged write.
     pub replicas: BTreeSet<MemberNumber>,
     /// Incremented each time the primary updates this record, so that an update with an unknown outcome cannot take effect after
@@ -77,9 +77,9 @@ pub struct InSyncReplicas {
     pub version: u64,
 }
 
-impl InSyncReplicas {
+impl DurableShardAckSet {
     fn is_unused(&self) -> bool {
-        *self == InSyncReplicas::default()
+        *self == DurableShardAckSet::default()
     }
 }
 

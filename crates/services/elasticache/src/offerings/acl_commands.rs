@@ -1,6 +1,6 @@
 //! The commands that access strings may name: those of Redis up to 7.4 and of Valkey up to 9.1, and JSON's.
 //!
-//! A command that Redis 7.0 lacks must also stand in the engines' `redis/acl_rules.rs`, which keeps it from the servers that would
+//! A command that Redis 7.0 lacks must also stand in the engines' `redis/acl_version_compat.rs`, which keeps it from the servers that would
 //! refuse it. Source: `COMMAND LIST` of redis-server 7.0, and the pages of later commands.
 
 use quorate_engines::redis::JSON_COMMANDS;

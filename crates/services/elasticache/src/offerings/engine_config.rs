@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::model::{CacheEngine, InstalledCacheVersion};
 use crate::offerings::node_types::NodeType;
-use crate::offerings::parameter_group_families::{engine_of_family, family_of, version_key};
 use crate::offerings::parameters::{ParameterDefinition, parameters_of};
+use crate::offerings::versions_and_families::{engine_of_family, family_of, version_key};
 
 /// One line of a configuration file: `name` and `value` of `redis.conf`, or an option of `memcached` (`-m`, or `-o` with
 /// the value `slab_reassign`; an empty value for an option that takes none).

@@ -5,7 +5,7 @@ use rand::rngs::StdRng;
 
 /// The power and network state of one simulated host.
 #[derive(Debug, Clone, Default)]
-pub(super) struct SimulatedHost {
+pub(super) struct SimulatedHostOutages {
     /// The simulation step at which the host has power again.
     off_until: Option<u64>,
     /// The simulation step at which the host's network is connected again.
@@ -34,7 +34,7 @@ impl SimulatedMemberFault {
     }
 }
 
-impl SimulatedHost {
+impl SimulatedHostOutages {
     pub(super) fn has_power(&self) -> bool {
         self.off_until.is_none() && !self.lost
     }

@@ -9,19 +9,21 @@ use std::time::{Duration, Instant};
 
 use quorate_base::{Epoch, NodeId, RegionName, UnixMillis};
 use quorate_control::{
-    Catalog, CatalogError, Controller, LeaseConfig, NodeLeaseHandle, NodeRoster, NodeSessionStatus,
-    NodeSessions, NodeStatusReports, Txn,
+    Catalog, CatalogError, Controller, EngineReportsByKey, LeaseConfig, NodeLeaseHandle,
+    NodeRoster, NodeSessionStatus, NodeSessions, Txn,
 };
 use quorate_elasticache::agent::{AgentConfig, InstalledEngines, SharedAgentContext, run_agent};
 use quorate_elasticache::controller::{CacheController, ControllerConfig};
 use quorate_elasticache::decide::slot_assignment::decide_slots;
 use quorate_elasticache::model::{
-    Cache, CacheEngine, CacheKind, CacheRunIntent, CacheSettings, CacheShardLayout, CacheStatus,
-    ClientAuth, HostEngineList, MemberNumber, MemberReport, PendingChanges, Shard, ShardMember,
-    ShardNumber, SlotRange,
+    Cache, CacheApiResourceKind, CacheEngine, CacheRunIntent, CacheSettings, CacheShardLayout,
+    CacheStatus, ClientAuth, HostEngineList, MemberNumber, MemberReport, PendingChanges, Shard,
+    ShardMember, ShardNumber, SlotRange,
 };
 use quorate_engines::{EngineOsAccount, find_redis};
-use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
+use quorate_region::{
+    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessTlsIdentity,
+};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -43,7 +45,7 @@ pub(crate) struct ClusterTestRegion {
 }
 
 /// The reports that the test's agents make on their cache nodes.
-pub(crate) struct TestAgentReports(NodeStatusReports);
+pub(crate) struct TestAgentReports(EngineReportsByKey);
 
 impl TestAgentReports {
     pub(crate) fn of(&self, shard: ShardNumber, member: MemberNumber) -> Option<MemberReport> {
@@ -79,7 +81,7 @@ impl ClusterTestRegion {
             tasks: Vec::new(),
         };
         for node in &map.nodes {
-            let identity = ProcessIdentity::for_node(&ca, &map, &node.id).unwrap();
+            let identity = ProcessTlsIdentity::for_node(&ca, &map, &node.id).unwrap();
             made.run_node(node, &identity);
         }
         let leases = made.leases.clone();
@@ -93,7 +95,7 @@ impl ClusterTestRegion {
         made
     }
 
-    fn run_node(&mut self, node: &NodeContactInfo, identity: &ProcessIdentity) {
+    fn run_node(&mut self, node: &NodeContactInfo, identity: &ProcessTlsIdentity) {
         let config = AgentConfig {
             scrub_every: Duration::ZERO,
             node: node.id.clone(),
@@ -320,7 +322,7 @@ pub(crate) fn record(shards: u16, replicas: u16, tls: bool) -> Cache {
         (number, Shard { slots, ..shard })
     });
     Cache {
-        kind: CacheKind::ReplicationGroup,
+        kind: CacheApiResourceKind::ReplicationGroup,
         resource_id: RESOURCE.to_owned(),
         created_at: UnixMillis::now(),
         settings: settings(version, shards, replicas, tls),

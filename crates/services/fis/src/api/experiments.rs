@@ -1,6 +1,6 @@
 //! The operations on experiments.
 
-use quorate_wire::framework::{ApiCallError, date, require};
+use quorate_wire::framework::{ApiHandlerError, date, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -18,7 +18,7 @@ const ACTIVE_MAX: usize = 5;
 /// The most experiments kept. The oldest finished ones are evicted first.
 const KEPT_MAX: usize = 200;
 
-pub(super) async fn start(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn start(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let (id, request_digest) = request.identity("EXP")?;
     let catalog = &request.region.catalog;
     let mut all = catalog.list::<Experiment>().await?;
@@ -32,7 +32,7 @@ pub(super) async fn start(request: &FisRequest<'_>) -> Result<Value, ApiCallErro
         .iter()
         .partition(|stored| stored.record.progress.status.has_ended());
     if active.len() >= ACTIVE_MAX {
-        return Err(ApiCallError::Quota(format!(
+        return Err(ApiHandlerError::Quota(format!(
             "A region runs at most {ACTIVE_MAX} experiments at once. Stop one, or wait for its end."
         )));
     }
@@ -50,7 +50,7 @@ pub(super) async fn start(request: &FisRequest<'_>) -> Result<Value, ApiCallErro
 async fn read_request(
     request: &FisRequest<'_>,
     request_digest: String,
-) -> Result<Experiment, ApiCallError> {
+) -> Result<Experiment, ApiHandlerError> {
     let template_id = request
         .input
         .experiment_template_id
@@ -94,17 +94,17 @@ async fn read_request(
 pub(super) async fn find(
     request: &FisRequest<'_>,
     id: &str,
-) -> Result<StoredRecord<Experiment>, ApiCallError> {
+) -> Result<StoredRecord<Experiment>, ApiHandlerError> {
     request.find("experiment", id).await
 }
 
-pub(super) async fn get(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn get(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let stored = find(request, request.name()).await?;
     Ok(shape(request, &stored.id, &stored.record))
 }
 
 /// Lists experiments, newest first.
-pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let mut all = request.region.catalog.list::<Experiment>().await?;
     if let Some(template) = request.input.experiment_template_id.get() {
         all.retain(|stored| stored.record.template_id == *template);
@@ -117,7 +117,7 @@ pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiCallError
 }
 
 /// Stops an experiment. An experiment that has ended stays as it is: tests stop theirs when they clean up.
-pub(super) async fn stop(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn stop(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let stored = find(request, request.name()).await?;
     let mut experiment = stored.record.clone();
     if !experiment.progress.status.has_ended() {
@@ -133,7 +133,7 @@ pub(super) async fn stop(request: &FisRequest<'_>) -> Result<Value, ApiCallError
     Ok(shape(request, &stored.id, &experiment))
 }
 
-pub(super) async fn resolved_targets(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn resolved_targets(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let experiment = find(request, request.name()).await?.record;
 
     let mut items = Vec::new();

@@ -4,9 +4,9 @@
 //! or started. The role must hold them, as at AWS, or else the caller.
 
 use quorate_wire::call_permissions::{
-    OwnerDataToFetch, RequiredPermission, ServiceRole, ServiceRoleExemption, pass_role,
+    OwnerDataToFetch, PermissionViaServiceRole, RequiredPermission, ServiceRole, pass_role,
 };
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use quorate_wire::model::OperationEnum;
 
 use crate::api::model::Op;
@@ -21,7 +21,7 @@ const TEMPLATE: &str = "experiment-template";
 
 pub(super) async fn needs(
     request: &FisRequest<'_>,
-) -> Result<Vec<RequiredPermission>, ApiCallError> {
+) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
     let operation = request.operation;
     let name = request.name();
     let action = format!("fis:{}", operation.name());
@@ -90,7 +90,7 @@ pub(super) async fn needs(
                     .request_tags(&tags.added)
             }));
         }
-        let by_role = ServiceRoleExemption::IfAllowed(ServiceRole {
+        let by_role = PermissionViaServiceRole::IfAllowed(ServiceRole {
             role: plan.role_arn.clone(),
             service: "fis".into(),
             source: request.arn("experiment", "*"),
@@ -104,7 +104,7 @@ pub(super) async fn needs(
 async fn faults(
     request: &FisRequest<'_>,
     plan: &ExperimentDefinition,
-) -> Result<Vec<RequiredPermission>, ApiCallError> {
+) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
     let mut needs = Vec::new();
     for action in plan.actions.values() {
         let (right, kind) = match offer(&action.action_id).map(|offer| offer.deed) {
@@ -150,7 +150,7 @@ async fn on_target(
     target: &TemplateTarget,
     action: &str,
     kind: &str,
-) -> Result<Vec<RequiredPermission>, ApiCallError> {
+) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
     let FisRequest {
         region, account, ..
     } = *request;

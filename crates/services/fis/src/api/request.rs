@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_wire::framework::{
-    ApiCallError, TagChange, TokenPageRequest, TrackedParameter, object,
+    ApiHandlerError, TagChange, TokenPageRequest, TrackedParameter, object,
 };
 use serde_json::{Value, json};
 
@@ -12,14 +12,14 @@ use quorate_control::{Record, StoredRecord};
 
 use crate::api::model::{Input, Op};
 use crate::experiment::digest;
-use crate::region::FisRegion;
+use crate::region::FisRegionDependencies;
 use crate::template::ExperimentDefinition;
 
 const PAGE_ITEMS_MAX: u64 = 100;
 
 /// A parsed FIS API call.
 pub(super) struct FisRequest<'a> {
-    pub(super) region: &'a Arc<FisRegion>,
+    pub(super) region: &'a Arc<FisRegionDependencies>,
     pub(super) account: &'a AccountId,
     pub(super) operation: Op,
     pub(super) input: &'a Input,
@@ -42,7 +42,7 @@ impl FisRequest<'_> {
             .unwrap_or_default()
     }
 
-    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiCallError> {
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiHandlerError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
@@ -50,7 +50,7 @@ impl FisRequest<'_> {
     pub(super) fn plan(
         &self,
         before: Option<&ExperimentDefinition>,
-    ) -> Result<ExperimentDefinition, ApiCallError> {
+    ) -> Result<ExperimentDefinition, ApiHandlerError> {
         let input = self.input;
         let given = object([
             input.actions.entry(),
@@ -63,7 +63,8 @@ impl FisRequest<'_> {
             input.targets.entry(),
         ]);
         let whole = with(before.map_or(json!({}), |plan| json!(plan)), given);
-        serde_json::from_value(whole).map_err(|error| ApiCallError::Unreadable(error.to_string()))
+        serde_json::from_value(whole)
+            .map_err(|error| ApiHandlerError::Unreadable(error.to_string()))
     }
 
     pub(super) fn arn(&self, kind: &str, id: &str) -> String {
@@ -73,10 +74,10 @@ impl FisRequest<'_> {
 
     /// Returns the id of the template or experiment that the request creates, and the request's digest. The id derives from the
     /// client token, so that a retry maps to the same catalog record.
-    pub(super) fn identity(&self, prefix: &str) -> Result<(String, String), ApiCallError> {
+    pub(super) fn identity(&self, prefix: &str) -> Result<(String, String), ApiHandlerError> {
         let token = self.input.client_token.required_text()?;
         let body: Value = serde_json::from_slice(self.body)
-            .map_err(|error| ApiCallError::Unreadable(error.to_string()))?;
+            .map_err(|error| ApiHandlerError::Unreadable(error.to_string()))?;
         let id = digest(&format!("{prefix} {} {token}", self.region.name));
         Ok((format!("{prefix}{id}"), digest(&body.to_string())))
     }
@@ -86,9 +87,9 @@ impl FisRequest<'_> {
         &self,
         what: &str,
         id: &str,
-    ) -> Result<StoredRecord<R>, ApiCallError> {
+    ) -> Result<StoredRecord<R>, ApiHandlerError> {
         self.region.catalog.read(id).await?.ok_or_else(|| {
-            ApiCallError::NotFound(format!(
+            ApiHandlerError::NotFound(format!(
                 "The {what} '{id}' does not exist in {}. `aws fis list-{}s` shows those that do.",
                 self.region.name,
                 what.replace(' ', "-")
@@ -100,7 +101,7 @@ impl FisRequest<'_> {
         &self,
         list: &str,
         items: Vec<(String, Value)>,
-    ) -> Result<Value, ApiCallError> {
+    ) -> Result<Value, ApiHandlerError> {
         let size = self
             .input
             .max_results
@@ -112,11 +113,11 @@ impl FisRequest<'_> {
 }
 
 /// Refuses a client token that was used before for a different request.
-pub(super) fn require_same(first: &str, again: &str) -> Result<(), ApiCallError> {
+pub(super) fn require_same(first: &str, again: &str) -> Result<(), ApiHandlerError> {
     if first == again {
         return Ok(());
     }
-    Err(ApiCallError::Conflict(String::from(
+    Err(ApiHandlerError::Conflict(String::from(
         "The clientToken was used before, with other parameters.",
     )))
 }

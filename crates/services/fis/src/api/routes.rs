@@ -1,6 +1,6 @@
 //! Decodes a call of the FIS REST API into its operation and request parameters.
 
-use quorate_wire::framework::{ApiCallError, ServiceProtocol};
+use quorate_wire::framework::{ApiHandlerError, ServiceProtocol};
 use quorate_wire::model::OperationEnum;
 use serde_json::{Map, Value, json};
 
@@ -32,7 +32,7 @@ const ROUTES: &[(&str, &str, Op)] = &[
 
 pub(super) fn decode(
     call: &AuthenticatedApiCall,
-) -> Result<(String, Map<String, Value>), ApiCallError> {
+) -> Result<(String, Map<String, Value>), ApiHandlerError> {
     let (path, query) = call.target.split_once('?').unwrap_or((&call.target, ""));
     let mut parts: Vec<&str> = path.split('/').collect();
     let name = parts.get_mut(2).map(|part| std::mem::replace(part, "*"));
@@ -41,7 +41,7 @@ pub(super) fn decode(
         .iter()
         .find(|route| route.0 == call.method.as_str() && route.1 == pattern);
     let (.., operation) =
-        route.ok_or_else(|| ApiCallError::NotOffered(format!("{} {pattern}", call.method)))?;
+        route.ok_or_else(|| ApiHandlerError::NotOffered(format!("{} {pattern}", call.method)))?;
     let in_path = ["id", "experimentId", "resourceArn", "resourceType"]
         .into_iter()
         .find(|member| operation.signature().has(member));

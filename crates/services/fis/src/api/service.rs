@@ -5,7 +5,7 @@ use std::sync::Arc;
 use http::StatusCode;
 use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol,
 };
 use serde_json::Map;
@@ -17,18 +17,18 @@ use quorate_wire::service::AuthenticatedApiCall;
 use crate::api::model::{Input, Op};
 use crate::api::request::FisRequest;
 use crate::api::{experiments, permissions, supported_actions, tagging, templates};
-use crate::region::FisRegion;
+use crate::region::FisRegionDependencies;
 use crate::run::sweep;
 
 /// AWS FIS for some regions.
 pub struct FisService {
-    regions: Vec<Arc<FisRegion>>,
+    regions: Vec<Arc<FisRegionDependencies>>,
 }
 
 impl FisService {
     /// Creates the service, and starts a task for each region that ends the experiments whose gateway has died.
     #[must_use]
-    pub fn start(regions: Vec<Arc<FisRegion>>) -> FisService {
+    pub fn start(regions: Vec<Arc<FisRegionDependencies>>) -> FisService {
         for region in &regions {
             tokio::spawn(sweep(region.clone()));
         }
@@ -38,10 +38,10 @@ impl FisService {
     fn read<'a>(
         &'a self,
         parsed: &'a ParsedOperationCall<'a, Self>,
-    ) -> Result<FisRequest<'a>, ApiCallError> {
+    ) -> Result<FisRequest<'a>, ApiHandlerError> {
         let call = parsed.call;
         Ok(FisRequest {
-            region: FisRegion::among(&self.regions, &call.region)?,
+            region: FisRegionDependencies::among(&self.regions, &call.region)?,
             account: &call.account,
             operation: parsed.operation,
             input: &parsed.input,
@@ -50,7 +50,7 @@ impl FisService {
     }
 }
 
-async fn dispatch(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+async fn dispatch(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     match request.operation {
         Op::CreateExperimentTemplate => templates::create(request).await,
         Op::GetExperimentTemplate => templates::get(request).await,
@@ -87,21 +87,23 @@ impl FrameworkServiceSpec for FisService {
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+    fn decode(
+        call: &AuthenticatedApiCall,
+    ) -> Result<(String, Map<String, Value>), ApiHandlerError> {
         super::routes::decode(call)
     }
 
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         permissions::needs(&self.read(parsed)?).await
     }
 
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         let request = self.read(parsed)?;
         retry(|| dispatch(&request))
             .await

@@ -1,6 +1,6 @@
 //! The operations that list the supported FIS actions and resource types.
 
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use serde_json::{Value, json};
 
 use crate::api::request::{FisRequest, with};
@@ -8,24 +8,24 @@ use crate::offerings::{
     self, ACTIONS, ActionDefinition, ParameterDefinition, RESOURCE_TYPES, ResourceType, listed,
 };
 
-pub(super) fn action(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) fn action(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let offer = offerings::offer(request.name());
     let offer = offer.ok_or_else(|| not_offered(request, ACTIONS.iter().map(|offer| offer.id)))?;
     Ok(json!({ "action": with(of_action(request, offer), parameters(offer.parameters)) }))
 }
 
-pub(super) fn actions(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) fn actions(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let item = |offer: &ActionDefinition| (offer.id.to_owned(), of_action(request, offer));
     request.page("actions", ACTIONS.iter().map(item).collect())
 }
 
-pub(super) fn resource_type(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) fn resource_type(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let known = offerings::resource_type(request.name());
     let known = known.ok_or_else(|| not_offered(request, RESOURCE_TYPES.iter().map(|t| t.name)))?;
     Ok(json!({ "targetResourceType": with(of_type(known), parameters(known.parameters)) }))
 }
 
-pub(super) fn resource_types(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) fn resource_types(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let item = |known: &ResourceType| (known.name.to_owned(), of_type(known));
     let items = RESOURCE_TYPES.iter().map(item).collect();
     request.page("targetResourceTypes", items)
@@ -34,8 +34,8 @@ pub(super) fn resource_types(request: &FisRequest<'_>) -> Result<Value, ApiCallE
 fn not_offered(
     request: &FisRequest<'_>,
     offered: impl Iterator<Item = &'static str>,
-) -> ApiCallError {
-    ApiCallError::NotFound(format!(
+) -> ApiHandlerError {
+    ApiHandlerError::NotFound(format!(
         "Quorate does not offer {}. It offers {}.",
         request.name(),
         listed(offered)

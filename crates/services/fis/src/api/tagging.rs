@@ -1,6 +1,6 @@
 //! The operations on the tags of templates and experiments.
 
-use quorate_wire::framework::{ApiCallError, TagMap};
+use quorate_wire::framework::{ApiHandlerError, TagMap};
 use serde_json::{Value, json};
 
 use quorate_control::{StoredRecord, Txn};
@@ -17,7 +17,7 @@ enum TemplateOrExperiment {
 }
 
 impl TemplateOrExperiment {
-    async fn find(request: &FisRequest<'_>) -> Result<TemplateOrExperiment, ApiCallError> {
+    async fn find(request: &FisRequest<'_>) -> Result<TemplateOrExperiment, ApiHandlerError> {
         let arn = request.name();
         if let Some(id) = arn.strip_prefix(&request.arn("experiment-template", "")) {
             return Ok(TemplateOrExperiment::Template(
@@ -28,7 +28,7 @@ impl TemplateOrExperiment {
             let stored = experiments::find(request, id).await?;
             return Ok(TemplateOrExperiment::Experiment(stored.into()));
         }
-        Err(ApiCallError::Invalid(format!(
+        Err(ApiHandlerError::Invalid(format!(
             "{arn} is not the ARN of an experiment or a template in {}.",
             request.region.name
         )))
@@ -41,7 +41,11 @@ impl TemplateOrExperiment {
         }
     }
 
-    async fn write(&self, request: &FisRequest<'_>, tags: TagMap) -> Result<Value, ApiCallError> {
+    async fn write(
+        &self,
+        request: &FisRequest<'_>,
+        tags: TagMap,
+    ) -> Result<Value, ApiHandlerError> {
         let txn = match self {
             TemplateOrExperiment::Template(stored) => {
                 let record = stored.record.clone();
@@ -57,11 +61,11 @@ impl TemplateOrExperiment {
     }
 }
 
-pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     Ok(json!({ "tags": TemplateOrExperiment::find(request).await?.tags() }))
 }
 
-pub(super) async fn change(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn change(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let tagged = TemplateOrExperiment::find(request).await?;
     let tags = request.tag_change()?.apply(&tagged.tags())?;
     tagged.write(request, tags).await

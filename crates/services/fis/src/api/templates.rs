@@ -1,6 +1,6 @@
 //! The operations on experiment templates.
 
-use quorate_wire::framework::{ApiCallError, date};
+use quorate_wire::framework::{ApiHandlerError, date};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -12,7 +12,7 @@ use crate::template::ExperimentTemplate;
 /// AWS's quota of experiment templates.
 const TEMPLATES_MAX: usize = 500;
 
-pub(super) async fn create(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn create(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let (id, request_digest) = request.identity("EXT")?;
     let now = UnixMillis::now();
     let template = ExperimentTemplate {
@@ -31,7 +31,7 @@ pub(super) async fn create(request: &FisRequest<'_>) -> Result<Value, ApiCallErr
         return Ok(shape(request, &id, &first.record));
     }
     if all.len() >= TEMPLATES_MAX {
-        return Err(ApiCallError::Quota(format!(
+        return Err(ApiHandlerError::Quota(format!(
             "A region has at most {TEMPLATES_MAX} experiment templates. Delete one first."
         )));
     }
@@ -42,16 +42,16 @@ pub(super) async fn create(request: &FisRequest<'_>) -> Result<Value, ApiCallErr
 pub(super) async fn find(
     request: &FisRequest<'_>,
     id: &str,
-) -> Result<StoredRecord<ExperimentTemplate>, ApiCallError> {
+) -> Result<StoredRecord<ExperimentTemplate>, ApiHandlerError> {
     request.find("experiment template", id).await
 }
 
-pub(super) async fn get(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn get(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let stored = find(request, request.name()).await?;
     Ok(shape(request, &stored.id, &stored.record))
 }
 
-pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let all = request.region.catalog.list::<ExperimentTemplate>().await?;
     let item =
         |s: &StoredRecord<ExperimentTemplate>| (s.id.clone(), summary(request, &s.id, &s.record));
@@ -59,7 +59,7 @@ pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiCallError
 }
 
 /// Updates a template. Each field that is given replaces the template's.
-pub(super) async fn update(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn update(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let stored = find(request, request.name()).await?;
     let mut plan = request.plan(Some(&stored.record.plan))?;
     // Terraform removes a configuration by sending an empty one.
@@ -80,7 +80,7 @@ pub(super) async fn update(request: &FisRequest<'_>) -> Result<Value, ApiCallErr
     Ok(shape(request, &stored.id, &template))
 }
 
-pub(super) async fn delete(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+pub(super) async fn delete(request: &FisRequest<'_>) -> Result<Value, ApiHandlerError> {
     let stored = find(request, request.name()).await?;
     let txn = Txn::new().remove(&stored);
     request.region.catalog.commit(txn).await?;

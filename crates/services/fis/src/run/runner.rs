@@ -16,7 +16,7 @@ use quorate_control::{CatalogError, Txn, retry};
 use crate::alarms::{AlarmState, alarm_state};
 use crate::experiment::{ExecutionProgress, Experiment, ExperimentHeartbeat, ExperimentStatus};
 use crate::fault_injector::FaultError;
-use crate::region::FisRegion;
+use crate::region::FisRegionDependencies;
 use crate::run::action::ActionRunner;
 use crate::targets::{ExperimentApiClient, resolve};
 use crate::verdict::{ObservedEffect, verdict};
@@ -28,7 +28,7 @@ const GUARD_EVERY: Duration = Duration::from_millis(200);
 const CATALOG_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Runs an experiment to its end.
-pub(crate) async fn run(region: Arc<FisRegion>, id: String) {
+pub(crate) async fn run(region: Arc<FisRegionDependencies>, id: String) {
     let runner = ExperimentRunner {
         region: &region,
         id: &id,
@@ -47,7 +47,7 @@ pub(crate) async fn run(region: Arc<FisRegion>, id: String) {
 
 /// Runs one FIS experiment in one region.
 pub(super) struct ExperimentRunner<'a> {
-    pub(super) region: &'a FisRegion,
+    pub(super) region: &'a FisRegionDependencies,
     pub(super) id: &'a str,
 }
 

@@ -8,7 +8,7 @@ use quorate_base::Revision;
 
 use crate::experiment::ExperimentHeartbeat;
 use crate::fault_injector::FaultError;
-use crate::region::FisRegion;
+use crate::region::FisRegionDependencies;
 use crate::run::runner::ExperimentRunner;
 
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
@@ -19,7 +19,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 type SeenHeartbeats = BTreeMap<String, (Revision, Instant)>;
 
 /// Keeps ending the experiments of dead gateways, until the future is dropped.
-pub(crate) async fn sweep(region: Arc<FisRegion>) {
+pub(crate) async fn sweep(region: Arc<FisRegionDependencies>) {
     let mut heard = SeenHeartbeats::new();
     loop {
         tokio::time::sleep(SWEEP_EVERY).await;
@@ -45,7 +45,10 @@ pub(crate) async fn sweep(region: Arc<FisRegion>) {
     }
 }
 
-async fn listen(region: &FisRegion, before: &SeenHeartbeats) -> Result<SeenHeartbeats, FaultError> {
+async fn listen(
+    region: &FisRegionDependencies,
+    before: &SeenHeartbeats,
+) -> Result<SeenHeartbeats, FaultError> {
     // Without running experiments, skip the request to the catalog's leader.
     if region
         .catalog

@@ -6,10 +6,10 @@ use quorate_base::AccountId;
 use quorate_wire::in_process_client::{InProcessClient, RDS, ServiceErrorResponse};
 
 use crate::fault_injector::FaultError;
-use crate::region::FisRegion;
+use crate::region::FisRegionDependencies;
 
 pub(crate) struct ExperimentApiClient<'a> {
-    pub(crate) region: &'a FisRegion,
+    pub(crate) region: &'a FisRegionDependencies,
     pub(crate) account: &'a AccountId,
     /// The experiment's id, which its API calls use as their request id.
     pub(crate) experiment: &'a str,

@@ -2,7 +2,7 @@
 
 mod api_client;
 mod inventory;
-mod select;
+mod resolve;
 
 pub(crate) use api_client::ExperimentApiClient;
-pub(crate) use select::{reachable, resolve};
+pub(crate) use resolve::{reachable, resolve};

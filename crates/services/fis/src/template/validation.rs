@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_wire::framework::{ApiCallError, require};
+use quorate_wire::framework::{ApiHandlerError, require};
 
 use crate::alarms::alarm_name;
 use crate::offerings::{self, ACTIONS, ParameterDefinition, RESOURCE_TYPES, is_foreign, listed};
@@ -16,7 +16,7 @@ const NAME_CHARS_MAX: usize = 64;
 const PLAN_BYTES_MAX: usize = 32 << 10;
 
 impl ExperimentDefinition {
-    pub(crate) fn check(&self) -> Result<(), ApiCallError> {
+    pub(crate) fn check(&self) -> Result<(), ApiHandlerError> {
         let bytes = serde_json::to_vec(self)
             .expect("a plan is plain data")
             .len();
@@ -45,7 +45,7 @@ impl ExperimentDefinition {
         self.check_order()
     }
 
-    fn check_options(&self) -> Result<(), ApiCallError> {
+    fn check_options(&self) -> Result<(), ApiHandlerError> {
         let options = &self.experiment_options;
         require(options.account_targeting == "single-account", || {
             String::from("Quorate has one account, so accountTargeting must be single-account.")
@@ -56,7 +56,7 @@ impl ExperimentDefinition {
         })
     }
 
-    fn check_stop_conditions(&self) -> Result<(), ApiCallError> {
+    fn check_stop_conditions(&self) -> Result<(), ApiHandlerError> {
         let count = self.stop_conditions.len();
         require((1..=STOP_CONDITIONS_MAX).contains(&count), || {
             format!(
@@ -77,11 +77,11 @@ impl ExperimentDefinition {
         Ok(())
     }
 
-    fn check_action(&self, name: &str, action: &TemplateAction) -> Result<(), ApiCallError> {
+    fn check_action(&self, name: &str, action: &TemplateAction) -> Result<(), ApiHandlerError> {
         let mut types = BTreeMap::new();
         for (key, target) in &action.targets {
             let found = self.targets.get(target).ok_or_else(|| {
-                ApiCallError::Invalid(format!(
+                ApiHandlerError::Invalid(format!(
                     "The action {name} names the target {target}, which the template does not define."
                 ))
             })?;
@@ -113,7 +113,7 @@ impl ExperimentDefinition {
     }
 
     /// Checks that the actions' `startAfter` dependencies can all be satisfied.
-    fn check_order(&self) -> Result<(), ApiCallError> {
+    fn check_order(&self) -> Result<(), ApiHandlerError> {
         let mut started = BTreeSet::new();
         for _ in 0..self.actions.len() {
             for (name, action) in &self.actions {
@@ -132,7 +132,7 @@ impl ExperimentDefinition {
     }
 }
 
-fn check_values(name: &str, action: &TemplateAction) -> Result<(), ApiCallError> {
+fn check_values(name: &str, action: &TemplateAction) -> Result<(), ApiHandlerError> {
     for (parameter, value) in &action.parameters {
         let items = action.list(parameter);
         let (holds, wanted) = match parameter.as_str() {
@@ -157,7 +157,7 @@ fn check_values(name: &str, action: &TemplateAction) -> Result<(), ApiCallError>
     Ok(())
 }
 
-fn check_target(name: &str, target: &TemplateTarget) -> Result<(), ApiCallError> {
+fn check_target(name: &str, target: &TemplateTarget) -> Result<(), ApiHandlerError> {
     require(target.selection().is_some(), || {
         format!(
             "The selectionMode of the target {name} must be ALL, COUNT(n) or PERCENT(n), not '{}'.",
@@ -168,7 +168,7 @@ fn check_target(name: &str, target: &TemplateTarget) -> Result<(), ApiCallError>
         return Ok(());
     }
     let known = offerings::resource_type(&target.resource_type).ok_or_else(|| {
-        ApiCallError::Invalid(format!(
+        ApiHandlerError::Invalid(format!(
             "The target {name} has the resourceType {}. Quorate offers {}.",
             target.resource_type,
             listed(RESOURCE_TYPES.iter().map(|known| known.name))
@@ -191,7 +191,7 @@ fn check_parameters(
     name: &str,
     given: &BTreeMap<String, String>,
     known: &[ParameterDefinition],
-) -> Result<(), ApiCallError> {
+) -> Result<(), ApiHandlerError> {
     for key in given.keys() {
         require(known.iter().any(|parameter| parameter.name == key), || {
             let known = listed(known.iter().map(|parameter| parameter.name));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_wire::call_permissions::{PolicyKind, RequiredPermission, condition_keys};
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol,
 };
 use quorate_wire::model::OperationEnum;
@@ -153,7 +153,7 @@ impl FrameworkServiceSpec for IamService {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let request = self.read(parsed)?;
         Ok(self
             .directory
@@ -164,7 +164,7 @@ impl FrameworkServiceSpec for IamService {
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         let request = self.read(parsed)?;
         // Refuse IAM calls with a `GetSessionToken` key, as AWS does without MFA. Otherwise a temporary key could create a
         // permanent one.

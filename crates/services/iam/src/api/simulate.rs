@@ -7,7 +7,7 @@ use quorate_policy::{
     CallerPermissions, GlobalConditionContext, NamedPolicy, Policy,
     PolicyDocumentKind as PolicyKind, Principal, RequiredPermission,
 };
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use quorate_wire::xml::XmlElement;
 
 use crate::account_snapshot::AccountSnapshot;
@@ -101,7 +101,7 @@ pub(super) fn simulate(request: &IamRequest<'_>, account: &mut AccountSnapshot) 
     for entry in input.context_entries.items() {
         let name = entry["ContextKeyName"]
             .as_str()
-            .ok_or(ApiCallError::Missing("ContextKeyName"))?;
+            .ok_or(ApiHandlerError::Missing("ContextKeyName"))?;
         let values = entry["ContextKeyValues"]
             .as_array()
             .into_iter()

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_wire::call_permissions::condition_keys;
 use quorate_wire::error::bad;
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol,
 };
 use quorate_wire::model::OperationEnum;
@@ -300,14 +300,14 @@ impl FrameworkServiceSpec for StsService {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         Ok(self.with_request(parsed, needs)?)
     }
 
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         Ok(OperationOutput::Xml(
             self.with_request(parsed, |request, account| self.dispatch(request, account))?,
         ))

@@ -9,7 +9,7 @@ use quorate_cloudtrail::AuditEventBuilder;
 use quorate_policy::GlobalConditionContext;
 use quorate_wire::call_permissions::{AuditCategory, AuditedOperation, unreadable};
 use quorate_wire::sigv4::login_token::{
-    ExpectedLogin, LoginPermissionsFn, LoginTokenChecker, check,
+    ExpectedLogin, LoginTokenChecker, RequiredLoginPermissionsFn, check,
 };
 use quorate_wire::sigv4::{SignatureVerifier, session_token};
 
@@ -28,7 +28,7 @@ impl Authorizer {
         verifier: &SignatureVerifier,
         token: &str,
         expected: &ExpectedLogin<'_>,
-        needs: LoginPermissionsFn<'_>,
+        needs: RequiredLoginPermissionsFn<'_>,
     ) -> Result<(), String> {
         let now = UnixMillis::now();
         let session = session_token(token, &HeaderMap::new());

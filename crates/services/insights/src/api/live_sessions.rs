@@ -2,7 +2,7 @@
 
 use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol, TrackedParameter,
 };
 use serde_json::json;
@@ -46,7 +46,7 @@ impl FrameworkServiceSpec for SessionAdminService {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let call = parsed.call;
         let id = parsed.input.identifier.required_text()?;
         if parsed.operation == Op::DescribeSessions {
@@ -71,7 +71,7 @@ impl FrameworkServiceSpec for SessionAdminService {
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         let input = &parsed.input;
         let region = self.0.region(parsed.call)?;
         let instance = region.instance(input.identifier.required_text()?).await?;
@@ -91,7 +91,7 @@ impl FrameworkServiceSpec for SessionAdminService {
                         input
                             .session
                             .within(1..=u64::MAX)?
-                            .ok_or(ApiCallError::Missing("Session"))?,
+                            .ok_or(ApiHandlerError::Missing("Session"))?,
                         input.node.text(),
                     )
                     .await?;

@@ -1,20 +1,20 @@
 //! The operations of the `pi` API.
 
-use quorate_rds::monitored_instances::InstanceMonitoringTarget;
-use quorate_wire::framework::ApiCallError;
+use quorate_rds::monitored_instances::InsightsOrLogExportInstance;
+use quorate_wire::framework::ApiHandlerError;
 use serde_json::{Value, json};
 
 use super::model::Input;
 use super::request::{DimensionGrouping, METRICS, VCPUS};
+use crate::history_quorum_client::InsightsRegionDependencies;
 use crate::load_grouping::{DIMENSIONS, GroupedDimensionKeys};
-use crate::region_history::InsightsRegionDependencies;
 use crate::session_counts::{LoadTimeSeries, QueryTimeRange};
 
 fn top(
     load: &LoadTimeSeries,
     all: &GroupedDimensionKeys,
     grouping: Option<&DimensionGrouping>,
-) -> Result<Vec<GroupedDimensionKeys>, ApiCallError> {
+) -> Result<Vec<GroupedDimensionKeys>, ApiHandlerError> {
     grouping.map_or(Ok(Vec::new()), |by| {
         Ok(all.top(load, &by.dimensions()?, by.limit()?))
     })
@@ -22,9 +22,9 @@ fn top(
 
 pub(super) async fn metrics(
     region: &InsightsRegionDependencies,
-    instance: &InstanceMonitoringTarget,
+    instance: &InsightsOrLogExportInstance,
     input: &Input,
-) -> Result<Value, ApiCallError> {
+) -> Result<Value, ApiHandlerError> {
     input.metric_queries.required()?;
     let resource = instance.resource_id.as_str();
     let span = input.span()?;
@@ -77,11 +77,11 @@ pub(super) async fn keys(
     region: &InsightsRegionDependencies,
     resource: &str,
     input: &Input,
-) -> Result<Value, ApiCallError> {
+) -> Result<Value, ApiHandlerError> {
     let query = input
         .queries()?
         .pop()
-        .ok_or(ApiCallError::Missing("Metric"))?;
+        .ok_or(ApiHandlerError::Missing("Metric"))?;
     let statistic = query.statistic()?;
     let seconds = input.span()?.seconds;
     let load = region
@@ -119,11 +119,11 @@ pub(super) async fn details(
     region: &InsightsRegionDependencies,
     resource: &str,
     input: &Input,
-) -> Result<Value, ApiCallError> {
+) -> Result<Value, ApiHandlerError> {
     let dimension = input
         .details()?
         .pop()
-        .ok_or(ApiCallError::Missing("Group"))?;
+        .ok_or(ApiHandlerError::Missing("Group"))?;
     let text = match u64::from_str_radix(input.group_identifier.required_text()?, 16) {
         Ok(id) => region.text(resource, id).await?,
         Err(_) => None,

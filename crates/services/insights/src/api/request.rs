@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::framework::{ApiCallError, require};
+use quorate_wire::framework::{ApiHandlerError, require};
 use serde::Deserialize;
 
 use super::model::Input;
@@ -28,7 +28,7 @@ pub(super) struct DimensionGrouping {
 }
 
 impl DimensionGrouping {
-    pub(super) fn dimensions(&self) -> Result<Vec<&'static LoadDimension>, ApiCallError> {
+    pub(super) fn dimensions(&self) -> Result<Vec<&'static LoadDimension>, ApiHandlerError> {
         let found: Vec<_> = match &self.dimensions {
             Some(names) => names
                 .iter()
@@ -50,10 +50,12 @@ impl DimensionGrouping {
         Ok(found)
     }
 
-    pub(super) fn limit(&self) -> Result<usize, ApiCallError> {
+    pub(super) fn limit(&self) -> Result<usize, ApiHandlerError> {
         Some(self.limit.unwrap_or(10))
             .filter(|limit| (1..=LIMIT_MAX).contains(limit))
-            .ok_or_else(|| ApiCallError::Invalid(format!("Limit must be from 1 to {LIMIT_MAX}.")))
+            .ok_or_else(|| {
+                ApiHandlerError::Invalid(format!("Limit must be from 1 to {LIMIT_MAX}."))
+            })
     }
 }
 
@@ -66,7 +68,7 @@ pub(super) struct MetricQuery {
 }
 
 impl MetricQuery {
-    pub(super) fn filter(&self) -> Result<Vec<(&'static LoadDimension, String)>, ApiCallError> {
+    pub(super) fn filter(&self) -> Result<Vec<(&'static LoadDimension, String)>, ApiHandlerError> {
         self.filter
             .iter()
             .flatten()
@@ -85,7 +87,7 @@ impl MetricQuery {
 
     pub(super) fn statistic(
         &self,
-    ) -> Result<fn(&GroupedDimensionKeys, &PeriodSamples) -> f64, ApiCallError> {
+    ) -> Result<fn(&GroupedDimensionKeys, &PeriodSamples) -> f64, ApiHandlerError> {
         let is_total = self.is_total();
         match self
             .metric
@@ -101,7 +103,7 @@ impl MetricQuery {
             }
             Some((_, "sum")) => Ok(GroupedDimensionKeys::sum),
             Some((_, "sample_count")) => Ok(|_, slot| slot.samples as f64),
-            _ => Err(ApiCallError::Invalid(format!(
+            _ => Err(ApiHandlerError::Invalid(format!(
                 "The metric {:.100} is not offered. Use db.load with .avg, .sum or .sample_count, or without a group or filter with .min or .max. Counters other than {VCPUS} are in CloudWatch.",
                 self.metric
             ))),
@@ -111,7 +113,7 @@ impl MetricQuery {
 
 impl Input {
     /// The metric queries of `GetResourceMetrics`, or the single query of `DescribeDimensionKeys`.
-    pub(super) fn queries(&self) -> Result<Vec<MetricQuery>, ApiCallError> {
+    pub(super) fn queries(&self) -> Result<Vec<MetricQuery>, ApiHandlerError> {
         if let Some(metric) = self.metric.cloned() {
             return Ok(vec![MetricQuery {
                 metric,
@@ -128,7 +130,7 @@ impl Input {
 
     /// The dimensions whose details a `GetDimensionKeyDetails` request asks for. The request may name them without their group's
     /// prefix.
-    pub(super) fn details(&self) -> Result<Vec<&'static LoadDimension>, ApiCallError> {
+    pub(super) fn details(&self) -> Result<Vec<&'static LoadDimension>, ApiHandlerError> {
         let Some(group) = self.group.text() else {
             return Ok(Vec::new());
         };
@@ -144,7 +146,7 @@ impl Input {
     }
 
     /// Every dimension that the Performance Insights request returns or filters by.
-    pub(super) fn dimensions(&self) -> Result<Vec<&'static LoadDimension>, ApiCallError> {
+    pub(super) fn dimensions(&self) -> Result<Vec<&'static LoadDimension>, ApiHandlerError> {
         let queries = self.queries()?;
         let mut all = self.details()?;
         for grouping in queries
@@ -161,7 +163,7 @@ impl Input {
     }
 
     /// The request's time range, widened to whole periods.
-    pub(super) fn span(&self) -> Result<QueryTimeRange, ApiCallError> {
+    pub(super) fn span(&self) -> Result<QueryTimeRange, ApiHandlerError> {
         let start_s = *self.start_time.required()? as u64;
         let end_s = self.end_time.required()?.ceil().min(u32::MAX.into()) as u64;
         require(start_s < end_s, || {

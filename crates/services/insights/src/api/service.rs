@@ -4,7 +4,7 @@ use quorate_wire::call_permissions::{RequiredPermission, condition_keys};
 use quorate_wire::cbor;
 use quorate_wire::error::bad;
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, ParsedOperationCall,
     ServiceProtocol,
 };
 use quorate_wire::model::OperationEnum;
@@ -14,8 +14,8 @@ use serde_json::{Map, Value, json};
 
 use super::model::{Input, Op};
 use super::operations;
+use crate::history_quorum_client::InsightsRegionDependencies;
 use crate::load_grouping::LoadDimension;
-use crate::region_history::InsightsRegionDependencies;
 
 /// Performance Insights, in all regions that this gateway serves.
 #[derive(Clone)]
@@ -25,12 +25,12 @@ impl InsightsService {
     pub(super) fn region(
         &self,
         call: &AuthenticatedApiCall,
-    ) -> Result<&InsightsRegionDependencies, ApiCallError> {
+    ) -> Result<&InsightsRegionDependencies, ApiHandlerError> {
         self.0
             .iter()
             .find(|it| it.name == call.region)
             .ok_or_else(|| {
-                ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region))
+                ApiHandlerError::Invalid(format!("This gateway does not serve {}.", call.region))
             })
     }
 
@@ -42,9 +42,9 @@ impl InsightsService {
         action: &str,
         id: &str,
         dimensions: &[&LoadDimension],
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let instance = match self.region(call)?.instance(id).await {
-            Err(ApiCallError::NotFound(_)) => None,
+            Err(ApiHandlerError::NotFound(_)) => None,
             found => Some(found?),
         };
         let arn = format!(
@@ -85,7 +85,9 @@ impl FrameworkServiceSpec for InsightsService {
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+    fn decode(
+        call: &AuthenticatedApiCall,
+    ) -> Result<(String, Map<String, Value>), ApiHandlerError> {
         if AwsWireProtocol::of(Self::SIGNING_NAME, &call.target, &call.headers)
             != AwsWireProtocol::Cbor
         {
@@ -97,14 +99,14 @@ impl FrameworkServiceSpec for InsightsService {
                 .next()
                 .unwrap_or_default()
                 .to_owned(),
-            cbor::decode(&call.body).map_err(ApiCallError::Unreadable)?,
+            cbor::decode(&call.body).map_err(ApiHandlerError::Unreadable)?,
         ))
     }
 
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         self.needs_for(
             parsed.call,
             parsed.operation.name(),
@@ -117,7 +119,7 @@ impl FrameworkServiceSpec for InsightsService {
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         let input = &parsed.input;
         input.service_type.only("RDS")?;
         let region = self.region(parsed.call)?;

@@ -1,6 +1,6 @@
 //! Aliases of keys.
 
-use quorate_wire::framework::{ApiCallError, OperationResult, date};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
@@ -16,7 +16,7 @@ const NAME_RULE: &str = "An alias begins with alias/, and has at most 256 letter
     The prefix alias/aws/ is reserved.";
 
 impl KmsRequest<'_> {
-    fn alias_name(&self) -> Result<&str, ApiCallError> {
+    fn alias_name(&self) -> Result<&str, ApiHandlerError> {
         let name: &str = self.input.alias_name.required()?;
         let is_valid = name.len() <= NAME_BYTES_MAX
             && name
@@ -27,18 +27,18 @@ impl KmsRequest<'_> {
                 .all(|c| c.is_ascii_alphanumeric() || "/_-".contains(c));
         is_valid
             .then_some(name)
-            .ok_or_else(|| ApiCallError::coded("InvalidAliasNameException", NAME_RULE))
+            .ok_or_else(|| ApiHandlerError::coded("InvalidAliasNameException", NAME_RULE))
     }
 
-    fn alias(&self) -> Result<StoredRecord<Alias>, ApiCallError> {
+    fn alias(&self) -> Result<StoredRecord<Alias>, ApiHandlerError> {
         let name = self.alias_name()?;
         self.view().read(name)?.ok_or_else(|| {
-            ApiCallError::NotFound(format!("Alias {} is not found.", self.arn(name)))
+            ApiHandlerError::NotFound(format!("Alias {} is not found.", self.arn(name)))
         })
     }
 
     /// The id of the key that gets an alias, and a transaction that requires the key to be unchanged.
-    fn alias_target(&self) -> Result<(String, Txn), ApiCallError> {
+    fn alias_target(&self) -> Result<(String, Txn), ApiHandlerError> {
         let key = self.living_key(&self.input.target_key_id)?;
         if self
             .view()
@@ -55,7 +55,7 @@ impl KmsRequest<'_> {
         let name = self.alias_name()?;
         let now = UnixMillis::now();
         if self.view().revision_of::<Alias>(name).is_some() {
-            return Err(ApiCallError::Conflict(format!(
+            return Err(ApiHandlerError::Conflict(format!(
                 "An alias with the name {} already exists",
                 self.arn(name)
             )));

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use quorate_wire::framework::{ApiCallError, OperationResult, TrackedParameter, require};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, TrackedParameter, require};
 use serde_json::json;
 
 use super::errors::invalid_ciphertext;
@@ -55,7 +55,7 @@ impl Input {
 }
 
 impl EncryptionParameters<'_> {
-    pub(super) fn context(self) -> Result<EncryptionContext, ApiCallError> {
+    pub(super) fn context(self) -> Result<EncryptionContext, ApiHandlerError> {
         let context = self.context.cloned().unwrap_or_default();
         require(
             json!(context).to_string().len() <= CONTEXT_BYTES_MAX,
@@ -64,9 +64,9 @@ impl EncryptionParameters<'_> {
         Ok(context)
     }
 
-    fn require_symmetric(self) -> Result<(), ApiCallError> {
+    fn require_symmetric(self) -> Result<(), ApiHandlerError> {
         self.algorithm.only(SYMMETRIC).map_err(|_| {
-            ApiCallError::coded(
+            ApiHandlerError::coded(
                 "InvalidKeyUsageException",
                 "The key's only encryption algorithm is SYMMETRIC_DEFAULT.",
             )
@@ -74,12 +74,12 @@ impl EncryptionParameters<'_> {
     }
 }
 
-fn decoded(member: &TrackedParameter<String>, max: usize) -> Result<Vec<u8>, ApiCallError> {
+fn decoded(member: &TrackedParameter<String>, max: usize) -> Result<Vec<u8>, ApiHandlerError> {
     let bytes = BASE64_STANDARD.decode(member.required()?).ok();
     bytes
         .filter(|bytes| (1..=max).contains(&bytes.len()))
         .ok_or_else(|| {
-            ApiCallError::Invalid(format!(
+            ApiHandlerError::Invalid(format!(
                 "{} must be 1 to {max} bytes in base64.",
                 member.name
             ))
@@ -87,14 +87,14 @@ fn decoded(member: &TrackedParameter<String>, max: usize) -> Result<Vec<u8>, Api
 }
 
 impl KmsRequest<'_> {
-    fn refuse_recipient(&self) -> Result<(), ApiCallError> {
+    fn refuse_recipient(&self) -> Result<(), ApiHandlerError> {
         self.input.recipient.get().map_or(Ok(()), |_| {
-            Err(ApiCallError::NotOffered("Recipient".into()))
+            Err(ApiHandlerError::NotOffered("Recipient".into()))
         })
     }
 
     /// The id of the KMS key that encrypted the request's `CiphertextBlob`.
-    pub(super) fn ciphertexts_key(&self) -> Result<String, ApiCallError> {
+    pub(super) fn ciphertexts_key(&self) -> Result<String, ApiHandlerError> {
         let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;
         Ok(ParsedCiphertextBlob::parse(&blob)
             .ok_or_else(invalid_ciphertext)?
@@ -120,14 +120,14 @@ impl KmsRequest<'_> {
     }
 
     /// Decrypts the request's ciphertext. Returns the key's ARN and the plaintext.
-    fn open(&self, cipher: EncryptionParameters<'_>) -> Result<(String, Vec<u8>), ApiCallError> {
+    fn open(&self, cipher: EncryptionParameters<'_>) -> Result<(String, Vec<u8>), ApiHandlerError> {
         cipher.require_symmetric()?;
         let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;
         let ciphertext = ParsedCiphertextBlob::parse(&blob).ok_or_else(invalid_ciphertext)?;
         if let Some(named) = cipher.key.text()
             && self.any_key(named)?.id != ciphertext.key_id
         {
-            return Err(ApiCallError::coded(
+            return Err(ApiHandlerError::coded(
                 "IncorrectKeyException",
                 "The key ID in the request does not identify a CMK that can perform this operation.",
             ));
@@ -175,7 +175,7 @@ impl KmsRequest<'_> {
                 (Some("AES_128"), None) => 16,
                 (None, Some(count)) => count,
                 _ => {
-                    return Err(ApiCallError::Invalid(
+                    return Err(ApiHandlerError::Invalid(
                         "Specify either NumberOfBytes, or a KeySpec of AES_256 or AES_128.".into(),
                     ));
                 }
@@ -191,7 +191,7 @@ impl KmsRequest<'_> {
         self.input.custom_key_store_id.only("")?;
         let count = self.input.number_of_bytes.within(1..=RANDOM_BYTES_MAX)?;
         let count = count
-            .ok_or_else(|| ApiCallError::Invalid("The request needs NumberOfBytes.".into()))?;
+            .ok_or_else(|| ApiHandlerError::Invalid("The request needs NumberOfBytes.".into()))?;
         Ok(json!({ "Plaintext": BASE64_STANDARD.encode(random_bytes(count)) }))
     }
 }

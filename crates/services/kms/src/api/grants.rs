@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::framework::{ApiCallError, OperationResult, date};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
@@ -24,17 +24,19 @@ const OPERATIONS: &[&str] = &[
 
 impl KmsRequest<'_> {
     /// The request's grant constraints, by kind. Terraform sends the unused kind as an empty map.
-    pub(super) fn constraints(&self) -> Result<BTreeMap<String, EncryptionContext>, ApiCallError> {
+    pub(super) fn constraints(
+        &self,
+    ) -> Result<BTreeMap<String, EncryptionContext>, ApiHandlerError> {
         let mut requested: BTreeMap<String, EncryptionContext> =
             self.input.constraints.parse()?.unwrap_or_default();
         requested.retain(|_, pairs| !pairs.is_empty());
         Ok(requested)
     }
 
-    fn requested_grant(&self) -> Result<Grant, ApiCallError> {
+    fn requested_grant(&self) -> Result<Grant, ApiHandlerError> {
         let requested = Some(self.constraints()?).filter(|requested| !requested.is_empty());
         let constraint = serde_json::from_value(json!(requested)).map_err(|_| {
-            ApiCallError::Invalid(
+            ApiHandlerError::Invalid(
                 "Constraints takes either EncryptionContextEquals or EncryptionContextSubset."
                     .into(),
             )
@@ -63,7 +65,7 @@ impl KmsRequest<'_> {
         } else {
             return Ok(grant);
         };
-        Err(ApiCallError::Invalid(why))
+        Err(ApiHandlerError::Invalid(why))
     }
 
     async fn set_grants(
@@ -72,7 +74,7 @@ impl KmsRequest<'_> {
         grants: BTreeMap<String, Grant>,
     ) -> OperationResult {
         let access = KeyPolicyAndGrants::new(stored.record.access.policy.clone(), grants)
-            .map_err(|why| ApiCallError::Invalid(why.to_string()))?;
+            .map_err(|why| ApiHandlerError::Invalid(why.to_string()))?;
         self.refuse_dry_run()?;
         self.change(stored, |key| key.access = access).await
     }
@@ -104,7 +106,7 @@ impl KmsRequest<'_> {
     }
 
     /// The KMS key and the id of the grant to retire or revoke.
-    pub(super) fn named_grant(&self) -> Result<(StoredRecord<KmsKey>, &str), ApiCallError> {
+    pub(super) fn named_grant(&self) -> Result<(StoredRecord<KmsKey>, &str), ApiHandlerError> {
         let token = self.input.grant_token.text();
         let (key, id) = match token.and_then(|token| token.split_once('.')) {
             Some((key, id)) => (self.any_key(key)?, id),
@@ -114,7 +116,7 @@ impl KmsRequest<'_> {
             ),
         };
         if !key.record.access.grants.contains_key(id) {
-            return Err(ApiCallError::NotFound(format!(
+            return Err(ApiHandlerError::NotFound(format!(
                 "Grant ID {id:.128} not found"
             )));
         }

@@ -1,6 +1,6 @@
 //! KMS's API operations that create, describe, enable, disable and delete keys.
 
-use quorate_wire::framework::{ApiCallError, OperationResult, date};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, date};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -14,9 +14,9 @@ use crate::key::{KeyMaterial, KeyState, KmsKey, SYMMETRIC, days_after};
 const KEYS_MAX: usize = 2_000;
 const DESCRIPTION_CHARS_MAX: usize = 8_192;
 
-fn description(text: String) -> Result<String, ApiCallError> {
+fn description(text: String) -> Result<String, ApiHandlerError> {
     if text.chars().count() > DESCRIPTION_CHARS_MAX {
-        return Err(ApiCallError::Invalid(format!(
+        return Err(ApiHandlerError::Invalid(format!(
             "Description has at most {DESCRIPTION_CHARS_MAX} characters."
         )));
     }
@@ -30,7 +30,7 @@ impl KmsRequest<'_> {
         self.input.key_usage.only("ENCRYPT_DECRYPT")?;
         self.input.origin.only("AWS_KMS")?;
         if self.input.multi_region.is_true() {
-            return Err(ApiCallError::NotOffered("MultiRegion true".into()));
+            return Err(ApiHandlerError::NotOffered("MultiRegion true".into()));
         }
         self.input.custom_key_store_id.only("")?;
         self.input.xks_key_id.only("")?;
@@ -87,7 +87,7 @@ impl KmsRequest<'_> {
     }
 
     /// The entries of a `ListKeys` response, each with its key's id.
-    pub(super) fn key_entries(&self) -> Result<Vec<(String, Value)>, ApiCallError> {
+    pub(super) fn key_entries(&self) -> Result<Vec<(String, Value)>, ApiHandlerError> {
         let mut entries = Vec::new();
         self.view().visit(|id, _, key: &KmsKey| {
             entries.push((id.to_owned(), json!({ "KeyId": id, "KeyArn": key.arn })))

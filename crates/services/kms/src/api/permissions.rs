@@ -1,7 +1,7 @@
 //! The permissions that each operation needs.
 
 use quorate_wire::call_permissions::{PolicyKind, RequiredPermission, condition_keys};
-use quorate_wire::framework::ApiCallError;
+use quorate_wire::framework::ApiHandlerError;
 use quorate_wire::model::OperationEnum;
 
 use super::encryption::EncryptionParameters;
@@ -25,7 +25,7 @@ fn with_constraint(need: RequiredPermission, grant: &Grant) -> RequiredPermissio
 }
 
 impl KmsRequest<'_> {
-    pub(super) fn needs(&self) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    pub(super) fn needs(&self) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let operation = self.operation.name();
         let input = self.input;
         let action = format!("kms:{operation}");
@@ -98,14 +98,14 @@ impl KmsRequest<'_> {
         &self,
         operation: &str,
         name: Option<&str>,
-    ) -> Result<RequiredPermission, ApiCallError> {
+    ) -> Result<RequiredPermission, ApiHandlerError> {
         let name = name.unwrap_or("*");
         match self.any_key(name) {
             Ok(key) => Ok(on_key(self.view(), operation, &key)?.key(
                 condition_keys::kms::RequestAlias,
                 name.find("alias/").map(|at| &name[at..]),
             )),
-            Err(ApiCallError::NotFound(_)) => Ok(RequiredPermission::new(
+            Err(ApiHandlerError::NotFound(_)) => Ok(RequiredPermission::new(
                 format!("kms:{operation}"),
                 self.arn_of(name),
             )),
@@ -117,7 +117,7 @@ impl KmsRequest<'_> {
         &self,
         operation: &str,
         cipher: EncryptionParameters<'_>,
-    ) -> Result<RequiredPermission, ApiCallError> {
+    ) -> Result<RequiredPermission, ApiHandlerError> {
         self.with_context(self.need(operation, cipher.key.text())?, cipher)
     }
 
@@ -127,7 +127,7 @@ impl KmsRequest<'_> {
         &self,
         operation: &str,
         cipher: EncryptionParameters<'_>,
-    ) -> Result<RequiredPermission, ApiCallError> {
+    ) -> Result<RequiredPermission, ApiHandlerError> {
         let actual = self.need(operation, self.ciphertexts_key().ok().as_deref())?;
         let named = self.encryption_need(operation, cipher)?;
         if named.resource == actual.resource {
@@ -140,7 +140,7 @@ impl KmsRequest<'_> {
         &self,
         need: RequiredPermission,
         cipher: EncryptionParameters<'_>,
-    ) -> Result<RequiredPermission, ApiCallError> {
+    ) -> Result<RequiredPermission, ApiHandlerError> {
         let context = cipher.context()?;
         Ok(with_context(
             need,
@@ -165,7 +165,7 @@ impl KmsRequest<'_> {
             )
     }
 
-    fn with_grant(&self, need: RequiredPermission) -> Result<RequiredPermission, ApiCallError> {
+    fn with_grant(&self, need: RequiredPermission) -> Result<RequiredPermission, ApiHandlerError> {
         let constraints = self.constraints()?;
         let pairs = constraints
             .values()
@@ -188,7 +188,7 @@ impl KmsRequest<'_> {
     }
 
     /// The IAM permissions that a KMS alias operation needs: on the alias, on the key that it names, and on its new target key.
-    fn alias_needs(&self, action: String) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    fn alias_needs(&self, action: String) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let alias = self.input.alias_name.text();
         let mut needs = vec![RequiredPermission::new(
             action,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_wire::framework::{ApiCallError, OperationResult};
+use quorate_wire::framework::{ApiHandlerError, OperationResult};
 use serde_json::json;
 
 use super::errors::quota;
@@ -16,12 +16,12 @@ const POLICY_BYTES_MAX: usize = 32_768;
 pub(super) fn access(
     policy: String,
     grants: BTreeMap<String, Grant>,
-) -> Result<Arc<KeyPolicyAndGrants>, ApiCallError> {
+) -> Result<Arc<KeyPolicyAndGrants>, ApiHandlerError> {
     if policy.len() > POLICY_BYTES_MAX {
         return Err(quota(POLICY_BYTES_MAX, "bytes in a key policy"));
     }
     KeyPolicyAndGrants::new(policy, grants)
-        .map_err(|why| ApiCallError::coded("MalformedPolicyDocumentException", why))
+        .map_err(|why| ApiHandlerError::coded("MalformedPolicyDocumentException", why))
 }
 
 impl KmsRequest<'_> {
@@ -38,11 +38,11 @@ impl KmsRequest<'_> {
             .to_string()
     }
 
-    fn check_policy_name(&self) -> Result<(), ApiCallError> {
+    fn check_policy_name(&self) -> Result<(), ApiHandlerError> {
         self.input
             .policy_name
             .only(NAME)
-            .map_err(|_| ApiCallError::NotFound("No such policy exists".into()))
+            .map_err(|_| ApiHandlerError::NotFound("No such policy exists".into()))
     }
 
     pub(super) async fn put_policy(&self) -> OperationResult {

@@ -1,6 +1,8 @@
 //! One call: its request parameters, the key that it names, and the page that it asks for.
 
-use quorate_wire::framework::{ApiCallError, OperationResult, TokenPageRequest, TrackedParameter};
+use quorate_wire::framework::{
+    ApiHandlerError, OperationResult, TokenPageRequest, TrackedParameter,
+};
 use serde_json::{Value, json};
 
 use quorate_base::{Revision, UnixMillis};
@@ -36,9 +38,9 @@ impl KmsRequest<'_> {
         self.catalog.view()
     }
 
-    pub(super) fn refuse_dry_run(&self) -> Result<(), ApiCallError> {
+    pub(super) fn refuse_dry_run(&self) -> Result<(), ApiHandlerError> {
         if self.input.dry_run.is_true() {
-            return Err(ApiCallError::coded(
+            return Err(ApiHandlerError::coded(
                 "DryRunOperationException",
                 "The request would have succeeded, but the DryRun option is set.",
             ));
@@ -63,7 +65,7 @@ impl KmsRequest<'_> {
     }
 
     /// Looks up a customer-managed or AWS-managed KMS key by its id, ARN or alias.
-    pub(super) fn any_key(&self, name: &str) -> Result<StoredRecord<KmsKey>, ApiCallError> {
+    pub(super) fn any_key(&self, name: &str) -> Result<StoredRecord<KmsKey>, ApiHandlerError> {
         let arn = self.arn_of(name);
         if let Some(id) = MANAGED.into_iter().find(|id| self.arn(id) == arn) {
             let record = KmsKey {
@@ -78,7 +80,7 @@ impl KmsRequest<'_> {
             });
         }
         find(self.view(), name)?.ok_or_else(|| {
-            ApiCallError::NotFound(match arn.contains(":alias/") {
+            ApiHandlerError::NotFound(match arn.contains(":alias/") {
                 true => format!("Alias {arn:.400} is not found."),
                 false => format!("Key '{arn:.400}' does not exist"),
             })
@@ -86,14 +88,14 @@ impl KmsRequest<'_> {
     }
 
     /// Looks up the KMS key that the request's `KeyId` names, for an operation that does not modify the key.
-    pub(super) fn key(&self) -> Result<StoredRecord<KmsKey>, ApiCallError> {
+    pub(super) fn key(&self) -> Result<StoredRecord<KmsKey>, ApiHandlerError> {
         self.any_key(self.input.key_id.required()?)
     }
 
-    fn users_key(&self, name: &str) -> Result<StoredRecord<KmsKey>, ApiCallError> {
+    fn users_key(&self, name: &str) -> Result<StoredRecord<KmsKey>, ApiHandlerError> {
         let key = self.any_key(name)?;
         if MANAGED.contains(&key.id.as_str()) {
-            return Err(ApiCallError::coded(
+            return Err(ApiHandlerError::coded(
                 "AccessDeniedException",
                 format!(
                     "{} is managed by its service. Create a key of your own for this operation.",
@@ -104,7 +106,7 @@ impl KmsRequest<'_> {
         Ok(key)
     }
 
-    pub(super) fn enabled_key(&self, name: &str) -> Result<StoredRecord<KmsKey>, ApiCallError> {
+    pub(super) fn enabled_key(&self, name: &str) -> Result<StoredRecord<KmsKey>, ApiHandlerError> {
         let key = self.users_key(name)?;
         require_usable(self.view(), Some(&key.id))?;
         Ok(key)
@@ -114,11 +116,11 @@ impl KmsRequest<'_> {
     pub(super) fn key_by_id(
         &self,
         member: &TrackedParameter<String>,
-    ) -> Result<StoredRecord<KmsKey>, ApiCallError> {
+    ) -> Result<StoredRecord<KmsKey>, ApiHandlerError> {
         let name = member.required()?;
         let key = self.users_key(name)?;
         if name.contains("alias/") {
-            return Err(ApiCallError::Invalid(format!(
+            return Err(ApiHandlerError::Invalid(format!(
                 "{} must be a key's id or ARN: this operation takes no alias.",
                 member.name
             )));
@@ -130,7 +132,7 @@ impl KmsRequest<'_> {
     pub(super) fn living_key(
         &self,
         member: &TrackedParameter<String>,
-    ) -> Result<StoredRecord<KmsKey>, ApiCallError> {
+    ) -> Result<StoredRecord<KmsKey>, ApiHandlerError> {
         let key = self.key_by_id(member)?;
         match key.record.state {
             // Terraform looks for the words "is pending deletion" in this error.

@@ -1,6 +1,6 @@
 //! Rotation of a key's material, by schedule and on demand.
 
-use quorate_wire::framework::{ApiCallError, OperationResult, date};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
@@ -13,7 +13,7 @@ use crate::key::{KeyMaterial, KeyState, KmsKey, RotationSchedule};
 const ON_DEMAND_MAX: usize = 25;
 
 impl KmsRequest<'_> {
-    fn rotatable_key(&self) -> Result<StoredRecord<KmsKey>, ApiCallError> {
+    fn rotatable_key(&self) -> Result<StoredRecord<KmsKey>, ApiHandlerError> {
         self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)
     }
 

@@ -6,7 +6,7 @@ use http::StatusCode;
 use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::error::bad;
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
     ParsedOperationCall, ServiceProtocol, TrackedParameter, require,
 };
 use serde_json::{Map, Value};
@@ -45,7 +45,7 @@ impl KmsService {
     async fn read_fresh<'a>(
         &'a self,
         parsed: &'a ParsedOperationCall<'a, Self>,
-    ) -> Result<KmsRequest<'a>, ApiCallError> {
+    ) -> Result<KmsRequest<'a>, ApiHandlerError> {
         let request = self.read(parsed)?;
         request.catalog.read::<KmsKey>("").await?;
         Ok(request)
@@ -54,10 +54,10 @@ impl KmsService {
     fn read<'a>(
         &'a self,
         parsed: &'a ParsedOperationCall<'a, Self>,
-    ) -> Result<KmsRequest<'a>, ApiCallError> {
+    ) -> Result<KmsRequest<'a>, ApiHandlerError> {
         let call = parsed.call;
         let unserved =
-            || ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region));
+            || ApiHandlerError::Invalid(format!("This gateway does not serve {}.", call.region));
         Ok(KmsRequest {
             call,
             operation: parsed.operation,
@@ -106,7 +106,7 @@ async fn dispatch(request: KmsRequest<'_>) -> OperationResult {
 
 /// Decides whether a call is served here or forwarded. New keys are made at the forwarded endpoint, whose services need them.
 /// Keys from before KMS was forwarded stay here.
-fn side(request: &KmsRequest<'_>) -> Result<LocalOrUpstreamHandling, ApiCallError> {
+fn side(request: &KmsRequest<'_>) -> Result<LocalOrUpstreamHandling, ApiHandlerError> {
     let input = request.input;
     let members = [&input.key_id, &input.target_key_id, &input.alias_name];
     for name in members.into_iter().filter_map(TrackedParameter::text) {
@@ -145,7 +145,9 @@ impl FrameworkServiceSpec for KmsService {
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &AuthenticatedApiCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+    fn decode(
+        call: &AuthenticatedApiCall,
+    ) -> Result<(String, Map<String, Value>), ApiHandlerError> {
         require(call.body.len() <= BODY_BYTES_MAX, || {
             format!("A request has at most {BODY_BYTES_MAX} bytes.")
         })?;
@@ -164,14 +166,14 @@ impl FrameworkServiceSpec for KmsService {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         self.read_fresh(parsed).await?.needs()
     }
 
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         retry(|| async { dispatch(self.read_fresh(parsed).await?).await })
             .await
             .map(OperationOutput::Json)

@@ -1,13 +1,13 @@
 //! The tags of a key.
 
-use quorate_wire::framework::{ApiCallError, OperationResult, TagChange};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, TagChange};
 use serde_json::json;
 
 use super::errors::invalid_tags;
 use super::request::KmsRequest;
 
 impl KmsRequest<'_> {
-    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiCallError> {
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiHandlerError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys).map_err(invalid_tags)
     }
 

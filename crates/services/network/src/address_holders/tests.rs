@@ -20,27 +20,27 @@ fn up(zones: &str) -> HolderCandidates {
     }
 }
 
-fn following(zones: &str) -> AddressPlacementNeeds {
-    AddressPlacementNeeds {
+fn following(zones: &str) -> FloatingAddressNodePreferences {
+    FloatingAddressNodePreferences {
         nodes: nodes(zones),
-        ..AddressPlacementNeeds::default()
+        ..FloatingAddressNodePreferences::default()
     }
 }
 
-fn spreading(zones: &str) -> AddressPlacementNeeds {
-    AddressPlacementNeeds {
+fn spreading(zones: &str) -> FloatingAddressNodePreferences {
+    FloatingAddressNodePreferences {
         servers: zones
             .chars()
             .map(|it| (server(it), Some(node(it))))
             .collect(),
-        ..AddressPlacementNeeds::default()
+        ..FloatingAddressNodePreferences::default()
     }
 }
 
 /// Decides, lets a living holder hand over, and decides again.
 fn settle(
     present: &FloatingAddress,
-    demand: &AddressPlacementNeeds,
+    demand: &FloatingAddressNodePreferences,
     nodes: &HolderCandidates,
 ) -> FloatingAddress {
     let mut next = decide_holder(present, demand, nodes, NOW);
@@ -87,7 +87,7 @@ fn a_new_leader_moves_nothing_until_it_has_heard_the_holder() {
 
 #[test]
 fn the_address_of_an_irreplaceable_server_stays_with_its_silent_host() {
-    let alone = |zone| AddressPlacementNeeds {
+    let alone = |zone| FloatingAddressNodePreferences {
         is_irreplaceable: true,
         ..following(zone)
     };
@@ -151,7 +151,7 @@ fn any_history_settles_at_a_ready_node_and_never_takes_from_a_living_one() {
             ..up(&alive)
         };
         let followed = nodes(&some("bc"));
-        let demand = AddressPlacementNeeds {
+        let demand = FloatingAddressNodePreferences {
             is_irreplaceable: followed.len() == 1,
             nodes: followed,
             ..spreading(&some("abc"))

@@ -8,13 +8,13 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, retry};
 use quorate_engines::{BlueGreenReplicationSettings, CutoverOperations};
 use quorate_rds::blue_green::{
-    BlueGreenDatabase, BlueGreenDeployment, BlueGreenSideState, BlueGreenStage, BlueGreenWriter,
-    LoadedBlueGreenDeployment,
+    BlueGreenDatabase, BlueGreenDeployment, BlueGreenSideState, BlueGreenStage,
+    BlueGreenWriterLocation, LoadedBlueGreenDeployment,
 };
 use tokio::time::sleep;
 
-use super::table_comparison::BlueGreenComparison;
-use super::tasks::POLL_EVERY;
+use super::blue_green_comparison::BlueGreenComparison;
+use super::writer_duty_runner::POLL_EVERY;
 use super::writer_rpc::CutoverRequest;
 use crate::{NodeAgentContext, ReconcileError};
 
@@ -37,7 +37,7 @@ pub(super) struct BlueGreenDuty {
 pub(super) struct BlueGreenTask {
     pub(super) host: Arc<NodeAgentContext>,
     pub(super) duty: BlueGreenDuty,
-    pub(super) writer: BlueGreenWriter,
+    pub(super) writer: BlueGreenWriterLocation,
 }
 
 /// Joins sentences into one message of bounded length; none if there are none.

@@ -9,9 +9,9 @@ use quorate_control::{CatalogError, StoredRecord, View, key_of};
 use quorate_engines::{CutoverLogPosition, CutoverOperations};
 use quorate_metrics::MetricSubject;
 use quorate_neighbours::offer;
-use quorate_rds::blue_green::{BlueGreenDatabase, BlueGreenWriter};
+use quorate_rds::blue_green::{BlueGreenDatabase, BlueGreenWriterLocation};
 use quorate_rds::clusters::model::{
-    Cluster, CrossRegionClusterSource, GlobalMembership, WriterDemotion,
+    Cluster, CrossRegionClusterSource, GlobalMembership, GlobalPrimaryDemotion,
 };
 use quorate_rds::clusters::record_changes;
 use quorate_rds::global::{
@@ -20,7 +20,7 @@ use quorate_rds::global::{
 use quorate_region::transport::RpcRouter;
 use tokio::time::{sleep, timeout};
 
-use super::secondary_lag::SecondaryLagTracker;
+use super::global_cluster_lag::SecondaryLagTracker;
 use super::writer_rpc::CutoverRequest;
 use crate::{NodeAgentContext, ReconcileError};
 
@@ -106,7 +106,7 @@ struct GlobalClusterTaskState {
     rebuilt_at: Option<Instant>,
 }
 
-pub(super) async fn run(host: Arc<NodeAgentContext>, id: String, writer: BlueGreenWriter) {
+pub(super) async fn run(host: Arc<NodeAgentContext>, id: String, writer: BlueGreenWriterLocation) {
     let mut changes = host
         .catalog
         .view()
@@ -124,7 +124,7 @@ pub(super) async fn run(host: Arc<NodeAgentContext>, id: String, writer: BlueGre
 async fn step(
     host: &NodeAgentContext,
     id: &str,
-    writer: &BlueGreenWriter,
+    writer: &BlueGreenWriterLocation,
     memory: &mut GlobalClusterTaskState,
 ) -> Result<(), ReconcileError> {
     let view = host.catalog.view();
@@ -153,21 +153,19 @@ async fn step(
         (Some(GlobalPrimaryChange::CatchingUp { to, .. }), None) if is_home => {
             step.demote(to).await
         }
-        (Some(GlobalPrimaryChange::Demoting { to, epoch, .. }), Some(WriterDemotion::At(end)))
-            if is_home && *epoch == writer.epoch =>
-        {
-            step.hand_over(to, end).await
-        }
+        (
+            Some(GlobalPrimaryChange::Demoting { to, epoch, .. }),
+            Some(GlobalPrimaryDemotion::At(end)),
+        ) if is_home && *epoch == writer.epoch => step.hand_over(to, end).await,
         (Some(GlobalPrimaryChange::Promoting { is_failover, .. }), None)
             if is_home && cluster.record.replicates.is_none() =>
         {
             step.complete(*is_failover, &mut memory.heartbeats).await
         }
-        (None | Some(GlobalPrimaryChange::CatchingUp { .. }), Some(WriterDemotion::At(end)))
-            if own.history != global.history =>
-        {
-            step.rejoin(end, memory).await
-        }
+        (
+            None | Some(GlobalPrimaryChange::CatchingUp { .. }),
+            Some(GlobalPrimaryDemotion::At(end)),
+        ) if own.history != global.history => step.rejoin(end, memory).await,
         (None | Some(GlobalPrimaryChange::CatchingUp { .. }), None) if !is_home => {
             step.follow(server.is_streaming().await?, memory).await
         }

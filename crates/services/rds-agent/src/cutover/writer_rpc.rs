@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use quorate_control::NodeRecord;
 use quorate_engines::{
-    BlueSideTable, CutoverLogPosition, CutoverSequenceValue, PendingTableChecksum, SqlServer,
+    BlueSideTable, CutoverLogPosition, CutoverSequenceValue, SqlServer, SwitchoverChecksumFuture,
 };
 use quorate_rds::blue_green::BlueGreenDatabase;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 use serde::{Deserialize, Serialize};
 
-use super::tasks::POLL_EVERY;
+use super::writer_duty_runner::POLL_EVERY;
 use crate::{NodeAgentContext, ReconcileError};
 
 const METHOD: &str = "rds.cutover";
@@ -39,7 +39,7 @@ pub(super) enum CutoverRequest {
     Password(String, String),
 }
 
-type PendingCutoverChecksums = Arc<Mutex<BTreeMap<String, PendingTableChecksum>>>;
+type PendingCutoverChecksums = Arc<Mutex<BTreeMap<String, SwitchoverChecksumFuture>>>;
 
 impl NodeAgentContext {
     pub(super) fn running_server(

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use quorate_base::{Epoch, NodeId};
 use quorate_control::NodeRecord;
 use quorate_mysql::{
-    BinlogFileByteRange, BinlogFileExtent, BinlogMirror, CompleteBinlogMirror, MysqlPaths,
+    AlignedBinlogMirror, BinlogFileExtent, BinlogMirror, MirroredBinlogRange, MysqlPaths,
     RunningMysql, is_log_read_by_users, number_log_apart,
 };
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::primary::space_is_below;
 use crate::reconcile_loop::ReconcileError;
@@ -74,7 +74,7 @@ pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     router.on(
         RANGE_METHOD,
         move |_: AuthenticatedRpcCaller,
-              (primary, range): (MirroredPrimary, BinlogFileByteRange)| {
+              (primary, range): (MirroredPrimary, MirroredBinlogRange)| {
             let server = server_of(&own, &primary);
             async move {
                 let read = server?.read_log(range).await;
@@ -159,7 +159,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Option<CompleteBinlogMirror> {
+    ) -> Option<AlignedBinlogMirror> {
         let mirror = self.mirroring.pull.take()?.end().await;
         let completed = mirror.complete(server).await;
         let warn = |error| tracing::warn!(instance = %assignment.id(), %error, "the standby leads with a binary log of its own");
@@ -172,7 +172,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         server: &RunningMysql,
-        mirror: CompleteBinlogMirror,
+        mirror: AlignedBinlogMirror,
     ) -> Result<(), ReconcileError> {
         let replaced = mirror.replace_log_of(server).await;
         self.kill_engine().await;
@@ -195,7 +195,7 @@ impl BinlogMirrorTask {
     ) -> BinlogMirrorTask {
         let stop = CancellationToken::new();
         let has_tried = Arc::new(AtomicBool::new(false));
-        let puller = BinlogPuller {
+        let puller = StandbyBinlogMirrorTask {
             host: host.clone(),
             paths: paths.clone(),
             primary: primary.clone(),
@@ -216,14 +216,14 @@ impl BinlogMirrorTask {
     }
 }
 
-struct BinlogPuller {
+struct StandbyBinlogMirrorTask {
     host: Arc<NodeAgentContext>,
     paths: MysqlPaths,
     primary: MirroredPrimary,
     stop: CancellationToken,
 }
 
-impl BinlogPuller {
+impl StandbyBinlogMirrorTask {
     async fn run(self, has_tried: Arc<AtomicBool>) -> BinlogMirror {
         let mut mirror = BinlogMirror::new(&self.paths);
         let mut has_failed = false;

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use quorate_backup::ArchivedLogRun;
 use quorate_base::Epoch;
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::smoke_test::SmokeTestEnvironment;
 use quorate_engines::{
     ArchivedLogPosition, ChecksumComparison, EngineError, EngineOsAccount, EngineParameterInfo,
-    MemberPaths, MemberRole, TableChecksumPass, UpgradeTool,
+    MajorVersionUpgrader, MemberPaths, MemberRole, RestoreCheckChecksums,
 };
 use quorate_integrity::{
-    ExtentCheckDepth, FirstBadPage, InnodbPageFormat, PageFormat, RecoverableLogEnd,
+    CheckpointLossCheckDepth, FirstBadPage, InnodbPageFormat, PageFormat, RecoverableLogEnd,
 };
 use quorate_mysql::{
     MysqlMajorUpgradeJob, MysqlPaths, RunningMysql, admin_password, check_data, describe_mysql,
@@ -25,22 +25,22 @@ use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::model::{ArchivedLogOffset, LogToReplay, MajorUpgrade, Snapshot};
 use quorate_rds::offerings::EngineProgram;
 
+use crate::agent_context::NodeAgentContext;
 use crate::archived_log_fetch::RestoreLogFolder;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::engine_start::EngineStartOptions;
-use crate::engine_traits::{InstanceServer, OfflineEngineOperations};
+use crate::engine_traits::{EngineDataFolderOperations, InstanceServer};
 use crate::member_state::{LocalMember, RunningEngine};
 use crate::mysql::snapshot::MysqlSnapshotSource;
+use crate::primary_log_loss_check::{ComparableLogEnd, read_log};
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
 use crate::snapshot_attempt::{SnapshotAttemptInputs, SnapshotCopyMethod};
-use crate::startup_log_comparison::{LogEndPosition, read_log};
 
 pub(crate) struct MysqlEngine;
 
 #[async_trait]
-impl OfflineEngineOperations for MysqlEngine {
+impl EngineDataFolderOperations for MysqlEngine {
     fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError> {
         Ok(member.mysql_paths()?.holds_data())
     }
@@ -119,14 +119,14 @@ impl OfflineEngineOperations for MysqlEngine {
         &self,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        check: ExtentCheckDepth,
+        check: CheckpointLossCheckDepth,
     ) -> Result<Vec<FirstBadPage>, ReconcileError> {
         // InnoDB keeps each file's length in its header, and refuses a table that is missing.
         let mut lost = member.older_tables().await?;
         lost.extend(member.missing_log().await?);
         // A crash may tear an Aria page that its log then mends, so an only copy starts all the same.
         let instance = assignment.instance();
-        if check == ExtentCheckDepth::Pages
+        if check == CheckpointLossCheckDepth::Pages
             && (instance.topology.in_sync || instance.source.is_some())
         {
             lost.extend(member.bad_system_files().await?);
@@ -190,7 +190,7 @@ impl OfflineEngineOperations for MysqlEngine {
         member: &LocalMember,
         assignment: &MemberAssignment,
         _scan: Option<RecoverableLogEnd>,
-    ) -> Result<Option<LogEndPosition>, ReconcileError> {
+    ) -> Result<Option<ComparableLogEnd>, ReconcileError> {
         let Some(primary) = &assignment.instance().topology.primary else {
             return Ok(None);
         };
@@ -203,7 +203,7 @@ impl OfflineEngineOperations for MysqlEngine {
             earlier.into_iter().chain([id_at(epoch)]),
             member.mysql_paths()?.data(),
         );
-        Ok(Some(LogEndPosition(
+        Ok(Some(ComparableLogEnd(
             read_log(move || ids.map(|id| last_transaction(&data, id)).sum()).await?,
         )))
     }
@@ -239,7 +239,7 @@ impl OfflineEngineOperations for MysqlEngine {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         member.seed(assignment, from).await
     }
 
@@ -258,7 +258,7 @@ impl OfflineEngineOperations for MysqlEngine {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         member
             .watch_mysql_stream(assignment, facts, false, true)
             .await
@@ -283,7 +283,7 @@ impl OfflineEngineOperations for MysqlEngine {
         assignment: &MemberAssignment,
         place: &MemberPaths,
         log: &LogToReplay,
-        sums: Option<&mut TableChecksumPass>,
+        sums: Option<&mut RestoreCheckChecksums>,
     ) -> Result<(), ReconcileError> {
         let folder = place.root().join("binlog");
         let legs = member
@@ -320,7 +320,7 @@ impl OfflineEngineOperations for MysqlEngine {
         member: &LocalMember,
         assignment: &MemberAssignment,
         place: &MemberPaths,
-        sums: &TableChecksumPass,
+        sums: &RestoreCheckChecksums,
     ) -> Result<ChecksumComparison, ReconcileError> {
         member.prepare_place(place)?;
         let (server, config) = member.aside_mysql(assignment, place)?;
@@ -368,7 +368,7 @@ impl InstanceServer for RunningMysql {
         self: Arc<Self>,
         member: &mut LocalMember,
         assignment: &MemberAssignment,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         member.keep_mysql(assignment, &self).await
     }
 
@@ -377,7 +377,7 @@ impl InstanceServer for RunningMysql {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         member
             .supervise_mysql_follower(assignment, facts, &self)
             .await
@@ -419,7 +419,7 @@ impl InstanceServer for RunningMysql {
         assignment: &MemberAssignment,
         wanted: &MajorUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
+    ) -> Result<Arc<dyn MajorVersionUpgrader>, ReconcileError> {
         Ok(Arc::new(MysqlMajorUpgradeJob {
             tool: member.upgrade_target_mysql(assignment.instance(), wanted, place)?,
             server: self,

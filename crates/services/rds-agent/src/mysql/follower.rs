@@ -4,26 +4,26 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{
-    FollowerError, FollowerSourceSettings, FollowerStatus, LOG_HOLE, RunningMysql, UNREPEATABLE,
-    apply_received, apply_rest, differs_from_source, follow, follow_state, forget_delay,
-    has_damaged_replication_files, keep_applying, keep_last_log, keep_logs, keep_own_accounts,
-    reset_replication, resume_receiving, set_source, undo_unanswered,
+    FollowerSourceSettings, FollowerStatus, LOG_HOLE, ReplicaThreadError, RunningMysql,
+    UNREPEATABLE, apply_received, apply_rest, differs_from_source, follow, follow_state,
+    forget_delay, has_damaged_replication_files, keep_applying, keep_last_log, keep_logs,
+    keep_own_accounts, reset_replication, resume_receiving, set_source, undo_unanswered,
 };
 use quorate_rds::decide::follower_recopy::STREAM_TIMEOUT;
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::model::{
-    CopyLifecycleState, EventCategory, MemberReport, QueuedInstanceOperation,
+    EventCategory, InstanceMemberLifecycle, MemberReport, QueuedInstanceOperation,
     ReportedMemberEngineState, TakeoverReadiness,
 };
 use quorate_rds::offerings::EngineProgram;
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
+use crate::primary_log_loss_check::read_log;
 use crate::reconcile_loop::ReconcileError;
-use crate::startup_log_comparison::read_log;
 use crate::sync_replication::SyncStandbyTracker;
 
 /// MariaDB's error code for a binlog position that the source does not have, or has purged.
@@ -72,21 +72,20 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         server: &Arc<RunningMysql>,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.note_address(assignment, server.config().await.listen)
             .await?;
         let is_replica = facts.is_replica;
         if is_replica && self.keep_replica_duties(assignment, server).await? {
-            return Ok(MemberReconcileOutcome::Steady);
+            return Ok(DatabaseMemberReconcileOutcome::Steady);
         }
         let state = keep_applying(server).await?;
         let is_paused = is_replica && self.keep_pause(assignment, server, state).await?;
         self.watch_data(assignment).await;
         self.storage_full = self.follower_lacks_space(facts);
         // Check for divergence after reading the state, so that a caught-up standby is never reported as ready unchecked.
-        let renewal = self
-            .reason_to_rebuild(assignment, server, is_replica)
-            .await?;
+        let renewal = self.reason_to_rebuild(assignment, server, is_replica);
+        let renewal = renewal.await?;
         let failure = renewal
             .map(str::to_owned)
             .or(trouble(state).filter(|_| cannot_resume_stream(state)));
@@ -107,7 +106,12 @@ impl LocalMember {
             _ => None,
         };
         let remedy = if is_kept { "" } else { "it is copied afresh: " };
-        let renewal = renewal.map(|why| format!("{remedy}{why}"));
+        let detail = is_paused
+            .then(|| String::from("it is paused until CALL mysql.rds_start_replication"))
+            .or(renewal.map(|why| format!("{remedy}{why}")))
+            .or(trouble(state))
+            .or(self.starts.withheld.trouble())
+            .or(wait.map(|wait| wait.to_string()));
         self.send_report(MemberReport {
             engine: ReportedMemberEngineState::Following,
             epoch: facts.own.epoch,
@@ -116,40 +120,33 @@ impl LocalMember {
             lag_ms: state.and_then(lag_ms),
             storage_full: self.storage_full,
             takeover,
-            detail: is_paused
-                .then(|| String::from("it is paused until CALL mysql.rds_start_replication"))
-                .or(renewal)
-                .or(trouble(state))
-                .or(self.starts.withheld.trouble())
-                .or(wait.map(|wait| wait.to_string())),
+            detail,
             data: self.data_report(),
         });
-        if self
-            .keep_source(assignment, facts, server, is_paused)
-            .await?
-        {
-            return Ok(MemberReconcileOutcome::Done);
+        let source = self.keep_source(assignment, facts, server, is_paused);
+        if source.await? {
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if !is_replica
             && self
                 .handle_stopped_applier(assignment, server, state)
                 .await?
         {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
-        self.set_state(assignment, CopyLifecycleState::Running, None)
+        self.set_state(assignment, InstanceMemberLifecycle::Running, None)
             .await?;
         if !is_replica {
             self.apply_mysql_parameters(assignment, server).await?;
         } else if self.maintain_replica(assignment, server).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         keep_own_accounts(server, None).await?;
         // Retain the standby's unarchived binlogs: after a failover, archiving continues from them.
         keep_logs(server, self.log_needed_from(assignment)?).await?;
         if is_paused || is_kept {
             self.stream.started();
-            return Ok(MemberReconcileOutcome::Steady);
+            return Ok(DatabaseMemberReconcileOutcome::Steady);
         }
         if let Some(upstream) = facts.upstream.as_ref().filter(|_| differs) {
             return self.seed(assignment, upstream).await;
@@ -182,7 +179,8 @@ impl LocalMember {
         server: &RunningMysql,
         state: Option<FollowerStatus>,
     ) -> Result<bool, ReconcileError> {
-        let Some(error @ FollowerError::Applying(code)) = state.and_then(|state| state.trouble)
+        let Some(error @ ReplicaThreadError::Applying(code)) =
+            state.and_then(|state| state.trouble)
         else {
             return Ok(false);
         };
@@ -243,7 +241,7 @@ impl LocalMember {
         facts: &MemberStepInputs,
         server: &RunningMysql,
         state: Option<FollowerStatus>,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let streaming = state.is_some_and(|state| state.streaming);
         let trouble = state.and_then(|state| state.trouble);
         let is_hopeless = cannot_resume_stream(state);
@@ -369,13 +367,13 @@ impl LocalMember {
         facts: &MemberStepInputs,
         streaming: bool,
         is_hopeless: bool,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let upstream = facts.upstream.as_ref();
         let (streams, silent_for) = self
             .stream
             .poll(streaming, upstream.is_some(), Instant::now());
         let Some(upstream) = upstream.filter(|_| !streams) else {
-            return Ok(MemberReconcileOutcome::Steady);
+            return Ok(DatabaseMemberReconcileOutcome::Steady);
         };
         if is_hopeless
             && silent_for >= STREAM_TIMEOUT
@@ -386,7 +384,7 @@ impl LocalMember {
         {
             return self.seed(assignment, upstream).await;
         }
-        Ok(MemberReconcileOutcome::Waiting)
+        Ok(DatabaseMemberReconcileOutcome::Waiting)
     }
 
     /// Promotes a MySQL or MariaDB follower to primary, after it has applied all events that it received.
@@ -451,14 +449,14 @@ impl LocalMember {
 /// Whether the follower has received events that it cannot apply.
 fn cannot_apply(state: Option<FollowerStatus>) -> bool {
     let trouble = state.and_then(|state| state.trouble);
-    matches!(trouble, Some(FollowerError::Applying(_)))
+    matches!(trouble, Some(ReplicaThreadError::Applying(_)))
 }
 
 /// Whether connecting again cannot help the follower.
 fn cannot_resume_stream(state: Option<FollowerStatus>) -> bool {
     matches!(
         state.and_then(|state| state.trouble),
-        Some(FollowerError::Applying(_) | FollowerError::Receiving(NOT_THERE))
+        Some(ReplicaThreadError::Applying(_) | ReplicaThreadError::Receiving(NOT_THERE))
     )
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_mysql::{MysqlEnvironment, MysqlInstall, RunningMysql};
 use quorate_rds::offerings::EngineProgram;
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 use crate::version_selection::{choose, polled_at};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_base::NodeId;
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::EngineError;
 use quorate_mysql::{
     MysqlConfig, MysqlEnvironment, MysqlInitialAccounts, MysqlPaths, MysqlRole, MysqlServer,
@@ -13,8 +13,8 @@ use quorate_mysql::{
     install_in_place, keep_external_source, keep_logs, keep_own_accounts, logged_caveats,
     note_disabled_events, purge_logs_beyond, server_id, set_audit,
 };
-use quorate_rds::decide::member::OnDiskDataState;
-use quorate_rds::model::{EventCategory, TopologyRole};
+use quorate_rds::decide::member::MemberDataProvenance;
+use quorate_rds::model::{EventCategory, PrimaryOrStandby};
 use quorate_rds::offerings::{AuditPluginSetting, EngineProgram, audit_settings};
 use quorate_region::EngineCertificateIssuer;
 
@@ -127,8 +127,8 @@ impl LocalMember {
         let instance = assignment.instance();
         let topology = &instance.topology;
         Ok(match topology.role_of(&self.host.config.node) {
-            Some(TopologyRole::Standby) => match self.copy(instance)? {
-                OnDiskDataState::Led(_) => SemiSyncRole::Returns,
+            Some(PrimaryOrStandby::Standby) => match self.copy(instance)? {
+                MemberDataProvenance::Led(_) => SemiSyncRole::Returns,
                 _ => SemiSyncRole::Answers,
             },
             // A standby that restarts during its promotion keeps the semi-sync replica role: it has yet to apply the events that it
@@ -163,17 +163,17 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         server: &Arc<RunningMysql>,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.watch_data(assignment).await;
         self.storage_full = self.data.is_disk_full;
         self.keep_archiving(assignment)?;
         self.reconcile_checksums(assignment)?;
         self.report_as_primary(assignment);
         if self.keep_upgrade(assignment, server.clone()).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if self.keep_mysql_in_step(assignment, server).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if keep_own_accounts(server, Some(&first_accounts(assignment)?)).await? {
             let message = "The accounts that Quorate needs in the database were removed or changed, and have been restored";
@@ -184,10 +184,10 @@ impl LocalMember {
         if self.keep_mysql_writes(assignment, server).await?
             || self.keep_mysql_parameters(assignment, server).await?
         {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if self.keep_password(assignment, server.as_ref()).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         self.keep_audit(assignment, server).await?;
         keep_logs(server, self.log_needed_from(assignment)?).await?;
@@ -206,7 +206,7 @@ impl LocalMember {
             tracing::warn!(instance = %assignment.id(), %error, "binary logs were not fitted into the storage");
         }
         self.drop_mirror().await?;
-        Ok(MemberReconcileOutcome::Steady)
+        Ok(DatabaseMemberReconcileOutcome::Steady)
     }
 
     /// Removes binary logs that nobody needs before their one-hour retention ends, if they exceed the free storage.

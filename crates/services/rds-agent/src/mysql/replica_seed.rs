@@ -1,7 +1,7 @@
 //! The initial data (seed) of a MySQL or MariaDB follower: a snapshot that its source's agent puts into the archive for it.
 
 use quorate_base::UnixMillis;
-use quorate_control::{MemberReconcileOutcome, Txn, retry};
+use quorate_control::{DatabaseMemberReconcileOutcome, Txn, retry};
 use quorate_engines::{MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{MysqlPaths, apply_received, number_log_apart};
 use quorate_rds::decide::member::UpstreamPrimary;
@@ -20,10 +20,10 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let source = match (&assignment.source, &assignment.instance().source) {
             (Some(source), Some(id)) => (id.as_str(), source),
-            (None, Some(_)) => return Ok(MemberReconcileOutcome::Waiting),
+            (None, Some(_)) => return Ok(DatabaseMemberReconcileOutcome::Waiting),
             (_, None) => (assignment.id(), assignment.instance()),
         };
         let own = &assignment.instance().settings;
@@ -45,7 +45,7 @@ impl LocalMember {
                 ..Snapshot::of(name, source, resource, UnixMillis::now())
             };
             catalog.commit(Txn::new().insert(&id, &seed)).await?;
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         };
         match (stored.record.status, &stored.record.object) {
             (SnapshotStatus::Available, Some(_))
@@ -59,7 +59,7 @@ impl LocalMember {
                 if let Some(server) = self.host.mysql_server(&self.resource_id) {
                     apply_received(&server).await?;
                 }
-                Ok(MemberReconcileOutcome::Waiting)
+                Ok(DatabaseMemberReconcileOutcome::Waiting)
             }
             (SnapshotStatus::Available, Some(object)) => {
                 let restore = InstanceRestoreSource {
@@ -71,7 +71,7 @@ impl LocalMember {
                 self.install_seed(assignment, from, &restore, replaces)
                     .await?;
                 self.end_seed(&id).await?;
-                Ok(MemberReconcileOutcome::Done)
+                Ok(DatabaseMemberReconcileOutcome::Done)
             }
             (SnapshotStatus::Failed, _) => {
                 // Delete the failed snapshot that was to supply this follower's initial data, so that its source takes a new one.
@@ -81,7 +81,7 @@ impl LocalMember {
                     source.0
                 )))
             }
-            _ => Ok(MemberReconcileOutcome::Waiting),
+            _ => Ok(DatabaseMemberReconcileOutcome::Waiting),
         }
     }
 

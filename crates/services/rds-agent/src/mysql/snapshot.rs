@@ -7,16 +7,16 @@ use async_trait::async_trait;
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, truncate_gradually};
 use quorate_integrity::{InnodbPageFormat, PageScrubPass};
-use quorate_mysql::{CopyPauseMode, DataCopyTargetServer, RunningMysql, admin_password};
+use quorate_mysql::{DataCopyTargetServer, RunningMysql, ServerPauseForCopy, admin_password};
 use quorate_rds::model::SnapshotObject;
-use quorate_rds::snapshot_pack_transfer::SnapshotPacker;
+use quorate_rds::snapshot_pack_storage::SnapshotChunkPacker;
 use tokio::task::spawn_blocking;
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
 use crate::snapshot::{SnapshotError, is_last_attempt, not_set_up};
 use crate::snapshot_attempt::{
-    SnapshotAttempt, SnapshotAttemptInputs, SnapshotCopyMethod, UploadedSnapshot,
+    SnapshotAttemptInputs, SnapshotCopyMethod, SnapshotUploadContext, UploadedSnapshot,
 };
 
 pub(super) struct MysqlSnapshotSource {
@@ -24,7 +24,7 @@ pub(super) struct MysqlSnapshotSource {
     to: DataCopyTargetServer,
     /// The handle that pauses the server while a snapshot copies its data. None for a MariaDB whose tablespaces stream straight
     /// into the archive.
-    pausing: Option<CopyPauseMode>,
+    pausing: Option<ServerPauseForCopy>,
 }
 
 impl MysqlSnapshotSource {
@@ -45,9 +45,9 @@ impl MysqlSnapshotSource {
             keeps_log: wanted.snapshot.replica.is_some(),
         };
         let pausing = if is_last_attempt(wanted.snapshot) {
-            CopyPauseMode::Always
+            ServerPauseForCopy::Always
         } else {
-            CopyPauseMode::IfNeeded
+            ServerPauseForCopy::IfNeeded
         };
         Ok(MysqlSnapshotSource {
             server,
@@ -61,7 +61,7 @@ impl MysqlSnapshotSource {
 impl SnapshotCopyMethod for MysqlSnapshotSource {
     async fn take(
         self: Box<Self>,
-        attempt: &SnapshotAttempt,
+        attempt: &SnapshotUploadContext,
     ) -> Result<UploadedSnapshot, SnapshotError> {
         let MysqlSnapshotSource {
             server,
@@ -103,7 +103,7 @@ fn verify_pages(data: &Path) -> Result<(), EngineError> {
     })
 }
 
-impl SnapshotAttempt {
+impl SnapshotUploadContext {
     async fn store_stream(
         &self,
         server: &RunningMysql,
@@ -111,7 +111,7 @@ impl SnapshotAttempt {
     ) -> Result<SnapshotObject, SnapshotError> {
         let (copying, stream) = server.stream_copy(to)?;
         let copied = async { Ok(copying.await.map(|()| UnixMillis::now())?) };
-        let fill = move |packer: &mut SnapshotPacker| {
+        let fill = move |packer: &mut SnapshotChunkPacker| {
             packer.mark_unprepared();
             let rest = stream.read(|path, content| packer.add_file(path, content))?;
             packer.add_tree(&rest)

@@ -19,7 +19,7 @@ use crate::reconcile_loop::ReconcileError;
 const FORMAT: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
-struct InnodbTableLsnsFile {
+struct TableStalenessBaselineFile {
     format: u32,
     versions: DataFolderTablespaceVersions,
 }
@@ -27,7 +27,7 @@ struct InnodbTableLsnsFile {
 /// A record that is missing or damaged proves nothing. Blocks.
 fn read(paths: &MemberPaths) -> DataFolderTablespaceVersions {
     let bytes = std::fs::read(paths.checkpoint_extent()).unwrap_or_default();
-    let stored = serde_json::from_slice::<InnodbTableLsnsFile>(&bytes).ok();
+    let stored = serde_json::from_slice::<TableStalenessBaselineFile>(&bytes).ok();
     stored
         .filter(|it| it.format == FORMAT)
         .map(|it| it.versions)
@@ -92,7 +92,7 @@ impl LocalMember {
             let (began, known) = (Instant::now(), read(&paths));
             let versions = known.advanced(&paths.data())?;
             if versions != known {
-                let text = serde_json::to_vec(&InnodbTableLsnsFile {
+                let text = serde_json::to_vec(&TableStalenessBaselineFile {
                     format: FORMAT,
                     versions,
                 })?;

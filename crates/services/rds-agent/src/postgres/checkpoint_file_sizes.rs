@@ -7,30 +7,32 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use quorate_engines::{EngineError, ScrubOrRebuildRequest, blocking, durable_files};
-use quorate_integrity::{CheckpointDataExtent, ExtentCheckDepth, FirstBadPage, PostgresCheckpoint};
+use quorate_integrity::{
+    CheckpointLossCheckDepth, CheckpointRedoAndXid, DataFolderCheckpointBaseline, FirstBadPage,
+};
 use quorate_postgres::{KnownDroppedFiles, removed_by_wal};
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
+use crate::primary_log_loss_check::read_log;
 use crate::reconcile_loop::ReconcileError;
 use crate::scrub::ROUTINE_BYTES_PER_S;
-use crate::startup_log_comparison::read_log;
 
 const FORMAT: u32 = 1;
 /// A transaction removes the files that it has dropped just after its end.
 const UNLINK_WAIT: Duration = Duration::from_millis(200);
 
 #[derive(Serialize, Deserialize)]
-struct CheckpointExtentFile {
+struct CheckpointFileSizesRecord {
     format: u32,
-    extent: CheckpointDataExtent,
+    extent: DataFolderCheckpointBaseline,
 }
 
 impl LocalMember {
     /// A record that is missing or damaged proves nothing.
-    async fn checkpoint_extent(&self) -> Option<CheckpointDataExtent> {
+    async fn checkpoint_extent(&self) -> Option<DataFolderCheckpointBaseline> {
         let bytes = tokio::fs::read(self.paths.checkpoint_extent()).await.ok()?;
-        let stored: CheckpointExtentFile = serde_json::from_slice(&bytes).ok()?;
+        let stored: CheckpointFileSizesRecord = serde_json::from_slice(&bytes).ok()?;
         (stored.format == FORMAT).then_some(stored.extent)
     }
 
@@ -53,7 +55,7 @@ impl LocalMember {
         if !settled.map_or(control.shut_down(), |redo| redo == control.redo) {
             return Ok(recorded);
         }
-        let checkpoint = PostgresCheckpoint {
+        let checkpoint = CheckpointRedoAndXid {
             redo: control.redo.0,
             oldest_running: control.oldest_running,
         };
@@ -63,7 +65,7 @@ impl LocalMember {
             let (paths, host) = (self.paths.clone(), self.host.clone());
             let record = move || {
                 let extent = known.advanced(&paths.data(), checkpoint)?;
-                let text = serde_json::to_vec(&CheckpointExtentFile {
+                let text = serde_json::to_vec(&CheckpointFileSizesRecord {
                     format: FORMAT,
                     extent,
                 })?;
@@ -73,7 +75,7 @@ impl LocalMember {
                     0o600,
                     &host.account,
                 )?;
-                known.losses(&paths.data(), ExtentCheckDepth::Lengths)
+                known.losses(&paths.data(), CheckpointLossCheckDepth::Lengths)
             };
             let shrunk = blocking(record)
                 .await
@@ -107,14 +109,14 @@ impl LocalMember {
     pub(super) async fn lost_since_checkpoint(
         &self,
         assignment: &MemberAssignment,
-        check: ExtentCheckDepth,
+        check: CheckpointLossCheckDepth,
     ) -> Result<Vec<FirstBadPage>, ReconcileError> {
         let Some(extent) = self.checkpoint_extent().await else {
             return Ok(Vec::new());
         };
         let server = self.host.postgres_server(&self.resource_id).ok();
         // A file can have its length and still lack a page, so only checks of lengths build on each other.
-        let server = server.filter(|_| check == ExtentCheckDepth::Lengths);
+        let server = server.filter(|_| check == CheckpointLossCheckDepth::Lengths);
         let (mut known, mut replayed) = (KnownDroppedFiles::default(), None);
         if let Some(server) = &server {
             known = server.removals.lock().await.clone();

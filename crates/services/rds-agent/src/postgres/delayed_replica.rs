@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use quorate_postgres::{RunningPostgres, holds_replay_back, scan_wal};
-use quorate_rds::model::{Instance, TopologyRole};
+use quorate_rds::model::{Instance, PrimaryOrStandby};
 
 use crate::assignment::MemberAssignment;
 use crate::member_state::LocalMember;
+use crate::primary_log_loss_check::read_log;
 use crate::reconcile_loop::ReconcileError;
-use crate::startup_log_comparison::read_log;
 
 impl LocalMember {
     /// Makes the settings that hold replay back fit this member: a standby shares its parameter group with the primary's replicas.
@@ -19,7 +19,7 @@ impl LocalMember {
         settings: &mut BTreeMap<String, String>,
     ) {
         let role = instance.topology.role_of(&self.host.config.node);
-        if !(instance.may_be_delayed() && follows && role == Some(TopologyRole::Primary)) {
+        if !(instance.may_be_delayed() && follows && role == Some(PrimaryOrStandby::Primary)) {
             settings.retain(|name, _| !holds_replay_back(name));
         }
         let stop = self

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use quorate_backup::ArchivedLogRun;
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::smoke_test::SmokeTestEnvironment;
 use quorate_engines::{
-    ArchivedLogPosition, ChecksumComparison, DataFolderState, EngineError, EngineOsAccount,
-    EngineParameterInfo, MemberPaths, TableChecksumPass, TimelineWalPosition, UpgradeTool,
+    ArchivedLogPosition, ArchivedWalPosition, ChecksumComparison, DataFolderState, EngineError,
+    EngineOsAccount, EngineParameterInfo, MajorVersionUpgrader, MemberPaths, RestoreCheckChecksums,
 };
 use quorate_integrity::{
-    ExtentCheckDepth, FirstBadPage, PageFormat, PostgresPageFormat, RecoverableLogEnd,
+    CheckpointLossCheckDepth, FirstBadPage, PageFormat, PostgresPageFormat, RecoverableLogEnd,
 };
 use quorate_postgres::{
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, describe_postgres,
@@ -22,23 +22,23 @@ use quorate_postgres::{
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::model::{ArchivedLogOffset, LogToReplay, MajorUpgrade, Snapshot};
 
+use crate::agent_context::NodeAgentContext;
 use crate::archived_log_fetch::RestoreLogFolder;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::engine_start::{EngineStartOptions, START_TIMEOUT};
-use crate::engine_traits::{InstanceServer, OfflineEngineOperations};
+use crate::engine_traits::{EngineDataFolderOperations, InstanceServer};
 use crate::member_state::{LocalMember, RunningEngine};
 use crate::postgres::primary::keep_slots;
 use crate::postgres::snapshot::PostgresSnapshotSource;
+use crate::primary_log_loss_check::{ComparableLogEnd, read_log};
 use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::{SnapshotError, is_last_attempt};
 use crate::snapshot_attempt::{SnapshotAttemptInputs, SnapshotCopyMethod};
-use crate::startup_log_comparison::{LogEndPosition, read_log};
 
 pub(crate) struct PostgresEngine;
 
 #[async_trait]
-impl OfflineEngineOperations for PostgresEngine {
+impl EngineDataFolderOperations for PostgresEngine {
     fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError> {
         Ok(member.paths.data_state() == DataFolderState::Whole)
     }
@@ -110,7 +110,7 @@ impl OfflineEngineOperations for PostgresEngine {
         &self,
         member: &LocalMember,
         assignment: &MemberAssignment,
-        check: ExtentCheckDepth,
+        check: CheckpointLossCheckDepth,
     ) -> Result<Vec<FirstBadPage>, ReconcileError> {
         member.lost_since_checkpoint(assignment, check).await
     }
@@ -161,7 +161,7 @@ impl OfflineEngineOperations for PostgresEngine {
         );
         if lost.is_empty() {
             lost = member
-                .lost_since_checkpoint(assignment, ExtentCheckDepth::Pages)
+                .lost_since_checkpoint(assignment, CheckpointLossCheckDepth::Pages)
                 .await?;
         }
         lost.retain(|bad| only.is_none_or(|only| only.contains(&bad.file)));
@@ -178,7 +178,7 @@ impl OfflineEngineOperations for PostgresEngine {
     ) -> Result<(), ReconcileError> {
         // A checkpoint would end the record that shows a lost file.
         if member
-            .lost_since_checkpoint(assignment, ExtentCheckDepth::Pages)
+            .lost_since_checkpoint(assignment, CheckpointLossCheckDepth::Pages)
             .await?
             .is_empty()
         {
@@ -196,12 +196,12 @@ impl OfflineEngineOperations for PostgresEngine {
         member: &LocalMember,
         assignment: &MemberAssignment,
         scan: Option<RecoverableLogEnd>,
-    ) -> Result<Option<LogEndPosition>, ReconcileError> {
+    ) -> Result<Option<ComparableLogEnd>, ReconcileError> {
         Ok(match scan {
-            Some(scan) => Some(LogEndPosition(scan.end)),
+            Some(scan) => Some(ComparableLogEnd(scan.end)),
             None => wal_end(member, assignment)
                 .await?
-                .map(|end| LogEndPosition(end.position.0)),
+                .map(|end| ComparableLogEnd(end.position.0)),
         })
     }
 
@@ -237,7 +237,7 @@ impl OfflineEngineOperations for PostgresEngine {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         member.copy_from(assignment, from).await
     }
 
@@ -256,7 +256,7 @@ impl OfflineEngineOperations for PostgresEngine {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         member.watch_stream(assignment, facts, false).await
     }
 
@@ -276,7 +276,7 @@ impl OfflineEngineOperations for PostgresEngine {
         assignment: &MemberAssignment,
         place: &MemberPaths,
         log: &LogToReplay,
-        sums: Option<&mut TableChecksumPass>,
+        sums: Option<&mut RestoreCheckChecksums>,
     ) -> Result<(), ReconcileError> {
         let folder = place.data().join("pg_wal");
         let laid = member
@@ -308,7 +308,7 @@ impl OfflineEngineOperations for PostgresEngine {
         member: &LocalMember,
         assignment: &MemberAssignment,
         place: &MemberPaths,
-        sums: &TableChecksumPass,
+        sums: &RestoreCheckChecksums,
     ) -> Result<ChecksumComparison, ReconcileError> {
         member.prepare_place(place)?;
         let (server, config, _) = member.temporary_postgres(assignment, place).await?;
@@ -359,7 +359,7 @@ impl InstanceServer for RunningPostgres {
         self: Arc<Self>,
         member: &mut LocalMember,
         assignment: &MemberAssignment,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         member.keep_postgres(assignment, &self).await
     }
 
@@ -368,7 +368,7 @@ impl InstanceServer for RunningPostgres {
         member: &mut LocalMember,
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         member
             .supervise_postgres_follower(assignment, facts, &self)
             .await
@@ -408,7 +408,7 @@ impl InstanceServer for RunningPostgres {
         assignment: &MemberAssignment,
         wanted: &MajorUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
+    ) -> Result<Arc<dyn MajorVersionUpgrader>, ReconcileError> {
         let old = member.postgres(assignment)?;
         let new = member.host.postgres(&wanted.to)?;
         Ok(Arc::new(PostgresUpgradeTool {
@@ -422,7 +422,7 @@ impl InstanceServer for RunningPostgres {
 async fn wal_end(
     member: &LocalMember,
     assignment: &MemberAssignment,
-) -> Result<Option<TimelineWalPosition>, ReconcileError> {
+) -> Result<Option<ArchivedWalPosition>, ReconcileError> {
     let control = member.tools(assignment)?.controldata().await?;
     let data = member.paths.data();
     read_log(move || quorate_postgres::wal_end(&data, &control)).await

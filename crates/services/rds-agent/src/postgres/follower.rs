@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::{EngineError, MemberRole, StopMode, WalPosition};
-use quorate_integrity::ExtentCheckDepth;
+use quorate_integrity::CheckpointLossCheckDepth;
 use quorate_postgres::{
     RewindOutcome, RunningPostgres, SlotTakeover, StandbySlotWalRetention, scan_wal,
 };
@@ -15,7 +15,8 @@ use quorate_rds::decide::follower_recopy::{
 };
 use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::model::{
-    CopyLifecycleState, MemberReport, ReportedMemberEngineState, TakeoverReadiness, TopologyRole,
+    InstanceMemberLifecycle, MemberReport, PrimaryOrStandby, ReportedMemberEngineState,
+    TakeoverReadiness,
 };
 use tokio::net::TcpStream;
 
@@ -24,8 +25,8 @@ use crate::member_state::LocalMember;
 use crate::postgres::RecopyBackoff;
 use crate::postgres::logical_slots::restore_logical_slots;
 use crate::postgres::primary::keep_slots;
+use crate::primary_log_loss_check::read_log;
 use crate::reconcile_loop::ReconcileError;
-use crate::startup_log_comparison::read_log;
 use crate::sync_replication::SyncStandbyTracker;
 
 impl LocalMember {
@@ -35,7 +36,7 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         server: &Arc<RunningPostgres>,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.note_address(assignment, server.config().await.listen)
             .await?;
         let lag = server.follower_lag().await?;
@@ -61,29 +62,29 @@ impl LocalMember {
         if let Some(upstream) = &facts.upstream
             && self.keep_upstream(assignment, server, upstream).await?
         {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         if lag.is_some_and(|lag| lag.paused) && self.has_lower_limits(assignment, server).await? {
             if self.awaits_proxies(assignment).await? {
-                return Ok(MemberReconcileOutcome::Waiting);
+                return Ok(DatabaseMemberReconcileOutcome::Waiting);
             }
             tracing::info!(instance = %assignment.id(), "the primary has higher limits than its follower: the follower restarts");
             self.restart(None).await?;
             self.release_proxies(assignment).await?;
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
-        self.set_state(assignment, CopyLifecycleState::Running, None)
+        self.set_state(assignment, InstanceMemberLifecycle::Running, None)
             .await?;
         let is_replica = assignment
             .instance()
             .topology
             .role_of(&self.host.config.node)
-            == Some(TopologyRole::Primary);
+            == Some(PrimaryOrStandby::Primary);
         if is_replica {
             self.note_pause(assignment, lag.is_some_and(|lag| lag.paused))
                 .await?;
             if self.keep_replica(assignment, server).await? {
-                return Ok(MemberReconcileOutcome::Done);
+                return Ok(DatabaseMemberReconcileOutcome::Done);
             }
             keep_slots(&*server.admin().await?, &self.wanted_slots(assignment)).await?;
             self.keep_archiving(assignment)?;
@@ -96,7 +97,7 @@ impl LocalMember {
         } else {
             self.retain_for_logical_slots(assignment, server).await;
             if self.keep_standby_parameters(assignment, server).await? {
-                return Ok(MemberReconcileOutcome::Done);
+                return Ok(DatabaseMemberReconcileOutcome::Done);
             }
         }
         // Count delayed or paused replay as streaming: PostgreSQL requests a new WAL stream only after it has replayed the WAL that it has.
@@ -166,7 +167,7 @@ impl LocalMember {
         assignment: &MemberAssignment,
         facts: &MemberStepInputs,
         streaming: bool,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let upstream = facts.upstream.as_ref();
         let now = Instant::now();
         let (streams, silent_for) = self.stream.poll(streaming, upstream.is_some(), now);
@@ -203,14 +204,14 @@ impl LocalMember {
             (RecopyDecision::Discard, _) => self.discard_fresh()?,
             (RecopyDecision::Take, _) => {
                 self.take_fresh(assignment).await?;
-                return Ok(MemberReconcileOutcome::Done);
+                return Ok(DatabaseMemberReconcileOutcome::Done);
             }
             _ => {}
         }
         Ok(if streams || upstream.is_none() {
-            MemberReconcileOutcome::Steady
+            DatabaseMemberReconcileOutcome::Steady
         } else {
-            MemberReconcileOutcome::Waiting
+            DatabaseMemberReconcileOutcome::Waiting
         })
     }
 
@@ -226,7 +227,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         from: &UpstreamPrimary,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         self.report_building(assignment).await?;
         let fresh = match self.fresh_copy(Some(&from.lineage)).await {
             // An unreachable source is no failure of this instance: the copy is retried when the source is back.
@@ -243,10 +244,10 @@ impl LocalMember {
             RecopyState::Growing => {}
             RecopyState::Whole => {
                 self.take_fresh(assignment).await?;
-                return Ok(MemberReconcileOutcome::Done);
+                return Ok(DatabaseMemberReconcileOutcome::Done);
             }
         }
-        Ok(MemberReconcileOutcome::Waiting)
+        Ok(DatabaseMemberReconcileOutcome::Waiting)
     }
 
     pub(crate) async fn rewind_to(
@@ -257,7 +258,7 @@ impl LocalMember {
     ) -> Result<(), ReconcileError> {
         self.report_state(ReportedMemberEngineState::Building, facts, None);
         self.end_engine(StopMode::Fast).await;
-        self.set_state(assignment, CopyLifecycleState::Building, None)
+        self.set_state(assignment, InstanceMemberLifecycle::Building, None)
             .await?;
         self.prepare_folder()?;
         let upstream = self.upstream(assignment.instance(), to);
@@ -342,7 +343,7 @@ impl LocalMember {
         }
         let (unreplayable, lost) = tokio::join!(
             self.unreplayable(assignment, server),
-            self.first_lost_file(assignment, ExtentCheckDepth::Lengths)
+            self.first_lost_file(assignment, CheckpointLossCheckDepth::Lengths)
         );
         if lost.is_some() && !facts.is_replica {
             // The check before the next start finds it again, and hands back to the former primary.

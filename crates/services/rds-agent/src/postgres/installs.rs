@@ -3,7 +3,7 @@
 use quorate_postgres::PostgresNodeContext;
 use quorate_rds::offerings::EngineProgram;
 
-use crate::dependencies::NodeAgentContext;
+use crate::agent_context::NodeAgentContext;
 use crate::reconcile_loop::ReconcileError;
 use crate::version_selection::{choose, polled_at};
 

@@ -4,11 +4,11 @@
 //! commits going.
 
 use quorate_base::Epoch;
-use quorate_postgres::{LostSlot, RunningPostgres, SlotTakeover, SlotTakeoverOutcome};
+use quorate_postgres::{RunningPostgres, SlotLostInFailover, SlotTakeover, SlotTakeoverOutcome};
 use quorate_rds::model::{EventCategory, Instance};
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
@@ -85,7 +85,7 @@ pub(super) async fn restore_logical_slots(
     Ok(())
 }
 
-fn loss_message(LostSlot { name, why }: &LostSlot) -> String {
+fn loss_message(SlotLostInFailover { name, why }: &SlotLostInFailover) -> String {
     format!(
         "The logical replication slot {name} was lost in the failover: {why}. Its consumer must create it again, and copy \
          the data anew"

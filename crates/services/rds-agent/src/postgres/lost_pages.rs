@@ -12,13 +12,13 @@ use tokio::time::{Instant, sleep, sleep_until};
 use quorate_base::NodeId;
 use quorate_engines::{EngineError, blocking};
 use quorate_integrity::{
-    BAD_PAGES_MAX, FilePageVersions, FirstBadPage, PostgresCheckpoint, logged_files,
+    BAD_PAGES_MAX, CheckpointRedoAndXid, FilePageVersions, FirstBadPage, logged_files,
 };
 use quorate_postgres::RunningPostgres;
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcRouter};
 
+use crate::agent_context::NodeAgentContext;
 use crate::assignment::MemberAssignment;
-use crate::dependencies::NodeAgentContext;
 use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
@@ -34,7 +34,7 @@ const POLL_EVERY: Duration = Duration::from_millis(100);
 const CONFIRM_AFTER: Duration = Duration::from_secs(2);
 
 #[derive(Serialize, Deserialize)]
-struct PageVersionsRequest {
+struct LostPageCheckRequest {
     resource_id: String,
     /// Only files after this one, in the order of their names.
     after: PathBuf,
@@ -48,7 +48,7 @@ pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
     let host = host.clone();
     router.on(
         METHOD,
-        move |_: AuthenticatedRpcCaller, question: PageVersionsRequest| {
+        move |_: AuthenticatedRpcCaller, question: LostPageCheckRequest| {
             let host = host.clone();
             async move {
                 answer(&host, question)
@@ -61,7 +61,7 @@ pub(crate) fn route(host: &Arc<NodeAgentContext>, router: &mut RpcRouter) {
 
 async fn answer(
     host: &Arc<NodeAgentContext>,
-    question: PageVersionsRequest,
+    question: LostPageCheckRequest,
 ) -> Result<Vec<FilePageVersions>, ReconcileError> {
     let deadline = Instant::now() + REPLAY_WAIT;
     while host.applied_wal(&question.resource_id).await? < question.applied {
@@ -142,7 +142,7 @@ struct LostPageScan<'a> {
     member: &'a LocalMember,
     node: NodeId,
     resource_id: String,
-    checkpoint: PostgresCheckpoint,
+    checkpoint: CheckpointRedoAndXid,
     bytes_per_s: u64,
 }
 
@@ -162,7 +162,7 @@ impl LocalMember {
             member: self,
             node,
             resource_id,
-            checkpoint: PostgresCheckpoint {
+            checkpoint: CheckpointRedoAndXid {
                 redo: control.redo.0,
                 oldest_running: control.oldest_running,
             },
@@ -194,7 +194,7 @@ impl LostPageScan<'_> {
         only: Option<Vec<PathBuf>>,
         applied: u64,
     ) -> Result<Vec<FilePageVersions>, ReconcileError> {
-        let question = PageVersionsRequest {
+        let question = LostPageCheckRequest {
             resource_id: self.resource_id.clone(),
             after,
             only,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::WalPosition;
 use quorate_postgres::{
     ARCHIVE_SLOT, PgStatReplicationRow, PostgresInitialRoles, RunningPostgres, bootstrap,
@@ -13,7 +13,7 @@ use quorate_postgres::{
 };
 use quorate_rds::decide::sync_replication::CAUGHT_UP_BYTES;
 use quorate_rds::desired_parameters::host_memory_bytes;
-use quorate_rds::model::TopologyRole;
+use quorate_rds::model::PrimaryOrStandby;
 use quorate_rds::model::{EventCategory, QueuedInstanceOperation};
 
 use crate::assignment::MemberAssignment;
@@ -29,7 +29,7 @@ impl LocalMember {
         &mut self,
         assignment: &MemberAssignment,
         server: &Arc<RunningPostgres>,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
         let admin = server.admin().await?;
         keep_slots(&admin, &self.wanted_slots(assignment)).await?;
         self.record_logical_slots(assignment, server).await;
@@ -40,7 +40,7 @@ impl LocalMember {
         self.storage_full = self.data.is_disk_full;
         self.report_as_primary(assignment);
         if self.renews_in_place(assignment, server).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         let state = server_state(&admin).await?;
         let peers = replication_peers(&admin).await?;
@@ -48,19 +48,19 @@ impl LocalMember {
             .keep_postgres_in_step(assignment, &peers, state.position())
             .await?
         {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         let reported = self.data_report().reads_only;
         if self.keep_parameters(assignment, server).await?
             || self.data_report().reads_only != reported
         {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
         self.end_postgres_writes(&admin).await?;
         if self.keep_password(assignment, server.as_ref()).await? {
-            return Ok(MemberReconcileOutcome::Done);
+            return Ok(DatabaseMemberReconcileOutcome::Done);
         }
-        Ok(MemberReconcileOutcome::Steady)
+        Ok(DatabaseMemberReconcileOutcome::Steady)
     }
 
     /// Applies a new class or version by an in-place restart, if a switchover would lose unreplicated state. Returns whether it
@@ -150,7 +150,7 @@ impl LocalMember {
                 .instance()
                 .topology
                 .role_of(&self.host.config.node);
-            if config.upstream.is_some() && role == Some(TopologyRole::Primary) {
+            if config.upstream.is_some() && role == Some(PrimaryOrStandby::Primary) {
                 let floors = self.tools(assignment)?.controldata().await?.floors;
                 wanted.raise_to(&server.floors_met(&floors).await?);
             }

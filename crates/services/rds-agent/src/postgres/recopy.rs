@@ -9,7 +9,7 @@ use quorate_engines::{EngineError, MemberMarker, MemberPaths, MemberRole, StopMo
 use quorate_postgres::PostgresTools;
 use quorate_rds::decide::follower_recopy::RecopyState;
 use quorate_rds::decide::member::{FollowedPrimaryId, UpstreamPrimary};
-use quorate_rds::model::{EventCategory, Instance, TopologyRole};
+use quorate_rds::model::{EventCategory, Instance, PrimaryOrStandby};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
@@ -183,8 +183,9 @@ impl LocalMember {
                 .exists()
                 .then_some((message.as_str(), EventCategory::Recovery));
             // A read replica's record does not change.
-            let insists =
-                event.is_some() && role == Some(TopologyRole::Primary) && !self.is_loss_reported;
+            let insists = event.is_some()
+                && role == Some(PrimaryOrStandby::Primary)
+                && !self.is_loss_reported;
             assignment
                 .write(&self.host, event, insists, |instance| {
                     let topology = &mut instance.topology;

@@ -7,12 +7,12 @@
 //! authoritative. After it, the node needs a copy for that incarnation, and finds the completed one.
 
 use quorate_base::UnixMillis;
-use quorate_control::MemberReconcileOutcome;
+use quorate_control::DatabaseMemberReconcileOutcome;
 use quorate_engines::StopMode;
 use quorate_rds::decide::follower_recopy::RecopyState;
 use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::decide::member::UpstreamPrimary;
-use quorate_rds::model::{EventCategory, TopologyRole};
+use quorate_rds::model::{EventCategory, PrimaryOrStandby};
 
 use crate::assignment::{MemberAssignment, upstream_of};
 use crate::member_state::LocalMember;
@@ -21,10 +21,10 @@ use crate::reconcile_loop::ReconcileError;
 impl MemberAssignment {
     /// The source's primary, if this read replica must be recopied from it because the source has completed its major version
     /// upgrade.
-    pub(crate) fn upgraded_source(&self, role: TopologyRole) -> Option<UpstreamPrimary> {
+    pub(crate) fn upgraded_source(&self, role: PrimaryOrStandby) -> Option<UpstreamPrimary> {
         let instance = self.instance();
         let source = self.source.as_ref()?;
-        let is_due = role == TopologyRole::Primary && instance.upgrade.is_some();
+        let is_due = role == PrimaryOrStandby::Primary && instance.upgrade.is_some();
         upstream_of(source).filter(|_| is_due && !can_follow(instance, source))
     }
 }
@@ -34,17 +34,17 @@ impl LocalMember {
     pub(crate) async fn upgrade_replica(
         &mut self,
         assignment: &MemberAssignment,
-    ) -> Result<MemberReconcileOutcome, ReconcileError> {
-        let source = assignment.upgraded_source(TopologyRole::Primary);
+    ) -> Result<DatabaseMemberReconcileOutcome, ReconcileError> {
+        let source = assignment.upgraded_source(PrimaryOrStandby::Primary);
         let (Some(source), Some(wanted)) = (source, &assignment.instance().upgrade) else {
-            return Ok(MemberReconcileOutcome::Waiting);
+            return Ok(DatabaseMemberReconcileOutcome::Waiting);
         };
         match self.fresh_copy(Some(&source.lineage)).await {
             Ok(RecopyState::Whole) => {
                 // The old data stays valid until the upgrade's catalog transaction commits, and is not needed afterwards.
                 self.end_engine(StopMode::Fast).await;
                 self.declare_replica_upgraded(assignment, &source).await?;
-                return Ok(MemberReconcileOutcome::Done);
+                return Ok(DatabaseMemberReconcileOutcome::Done);
             }
             Ok(RecopyState::None) if !self.tries.is_backing_off() => {
                 tracing::info!(instance = %assignment.id(), to = wanted.to, "copying its source, which has another major version");
@@ -55,7 +55,7 @@ impl LocalMember {
             Ok(_) => {}
             Err(e) => self.note_no_copy(assignment, &e.into()),
         }
-        Ok(MemberReconcileOutcome::Waiting)
+        Ok(DatabaseMemberReconcileOutcome::Waiting)
     }
 
     /// Commits a replica's major upgrade in the catalog. Does nothing if the replica was promoted meanwhile.

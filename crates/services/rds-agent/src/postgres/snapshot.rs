@@ -5,14 +5,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use async_trait::async_trait;
-use quorate_backup::ReadAhead;
+use quorate_backup::BackgroundStreamReader;
 use quorate_base::UnixMillis;
 use quorate_engines::{BackupPipe, EngineError, WalPosition, data_tarball};
 use quorate_postgres::{
     PgStatReplicationRow, PostgresTools, RunningPostgres, UpstreamSettings, replication_peers,
 };
 use quorate_rds::model::{ArchivedLogPosition, SnapshotObject};
-use quorate_rds::snapshot_pack_transfer::SnapshotPacker;
+use quorate_rds::snapshot_pack_storage::SnapshotChunkPacker;
 use tokio::task::spawn_blocking;
 
 use crate::assignment::MemberAssignment;
@@ -20,7 +20,7 @@ use crate::engine_config::application_name;
 use crate::member_state::LocalMember;
 use crate::snapshot::{SnapshotError, not_set_up};
 use crate::snapshot_attempt::{
-    PACKED, SnapshotAttempt, SnapshotAttemptInputs, SnapshotCopyMethod, SnapshotFormat,
+    PACKED, SnapshotAttemptInputs, SnapshotCopyMethod, SnapshotObjectLayout, SnapshotUploadContext,
     UploadedSnapshot,
 };
 
@@ -76,14 +76,14 @@ impl PostgresSnapshotSource {
 impl SnapshotCopyMethod for PostgresSnapshotSource {
     async fn take(
         self: Box<Self>,
-        attempt: &SnapshotAttempt,
+        attempt: &SnapshotUploadContext,
     ) -> Result<UploadedSnapshot, SnapshotError> {
         let object = attempt.take_postgres(*self).await?;
         Ok(UploadedSnapshot { object, wait: None })
     }
 }
 
-impl SnapshotAttempt {
+impl SnapshotUploadContext {
     async fn take_postgres(
         &self,
         source: PostgresSnapshotSource,
@@ -101,19 +101,19 @@ impl SnapshotAttempt {
             };
             return self
                 .store_packs(copied, move |packer| {
-                    packer.add_tar(ReadAhead::new(stream)?)
+                    packer.add_tar(BackgroundStreamReader::new(stream)?)
                 })
                 .await;
         }
         let file = self.place.root().join(PACKED);
         tools.packed_backup(&upstream, &file).await?;
         let complete_at = UnixMillis::now();
-        if let SnapshotFormat::OneObject = self.format {
+        if let SnapshotObjectLayout::OneObject = self.format {
             let data_bytes = spawn_blocking(move || data_tarball::bytes_below(&data)).await?;
             return self.store_file(data_bytes, complete_at).await;
         }
         let fill =
-            move |packer: &mut SnapshotPacker| packer.add_tar(data_tarball::open_tar(&file)?);
+            move |packer: &mut SnapshotChunkPacker| packer.add_tar(data_tarball::open_tar(&file)?);
         self.store_packs(async { Ok(complete_at) }, fill).await
     }
 }

@@ -13,7 +13,8 @@ use super::{describe, green};
 use crate::clusters::parameter_group;
 use crate::instance::create::parameter_group_for;
 use crate::{
-    HandlerResult, RdsError, RequestContext, Result, identifier, invalid, refused, restore_upgrade,
+    HandlerResult, RdsError, RequestContext, Result, cross_version_restore, identifier, invalid,
+    refused,
 };
 
 /// The length limit of a blue side's identifiers, which leaves space for the green side's suffix.
@@ -28,7 +29,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     identifier::new_id(&context.params, NAME)?;
     let name = context.params.required(NAME)?;
     let id = format!("bgd-{}", letters(16));
-    restore_upgrade::require_switchovers(context).await?;
+    cross_version_restore::require_switchovers(context).await?;
     retry(|| async {
         let others = context.list::<BlueGreenDeployment>().await?;
         let blue = source(context).await?;
@@ -141,7 +142,7 @@ fn check_source(context: &RequestContext<'_>, blue: &BlueGreenDatabase) -> Resul
 
 async fn target(context: &RequestContext<'_>, blue: &BlueGreenDatabase) -> Result<GreenSettings> {
     let (params, (engine, current, reported)) = (&context.params, blue.engine());
-    let later = restore_upgrade::later_version(
+    let later = cross_version_restore::later_version(
         context,
         engine,
         (current, reported),

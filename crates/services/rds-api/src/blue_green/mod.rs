@@ -3,9 +3,9 @@
 mod create;
 mod describe;
 mod green;
-mod lifecycle;
+mod switchover_and_delete;
 
 pub(crate) use create::create;
 pub(crate) use describe::describe;
 pub use describe::status;
-pub(crate) use lifecycle::{delete, switch_over};
+pub(crate) use switchover_and_delete::{delete, switch_over};

@@ -18,8 +18,8 @@ use crate::clusters::cluster::{self, lifecycle::require_available};
 use crate::engines::AvailableEngines;
 use crate::instance::validation;
 use crate::{
-    HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier, invalid,
-    refused, restore_upgrade,
+    HandlerResult, RdsError, RequestContext, Result, cross_version_restore, endpoint_allocation,
+    identifier, invalid, refused,
 };
 
 const OF_SOURCE: [&str; 3] = ["Engine", "EngineVersion", "DatabaseName"];
@@ -35,7 +35,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> HandlerResult {
     let name = identifier::new_id(params, IDENTIFIER)?;
     let id = resource_id("cluster");
     let here = &context.region.name;
-    restore_upgrade::require_switchovers(context).await?;
+    cross_version_restore::require_switchovers(context).await?;
     let global = retry(|| async {
         // Global clusters' catalog records are not keyed by name. So rewrite an unrelated record, the first host's, to make
         // concurrent creations with one name conflict.

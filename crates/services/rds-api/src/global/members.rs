@@ -14,7 +14,8 @@ use crate::clusters::cluster::create::{check_free, insert, intent, settings};
 use crate::clusters::restore::cross_region_replica;
 use crate::cross_region_sources::CrossRegionResource;
 use crate::{
-    HandlerResult, RdsError, RequestContext, Result, identifier, invalid, refused, restore_upgrade,
+    HandlerResult, RdsError, RequestContext, Result, cross_version_restore, identifier, invalid,
+    refused,
 };
 
 /// The most clusters in a global cluster. As at AWS: a primary and ten secondaries.
@@ -91,7 +92,7 @@ pub(crate) async fn create_member(context: &RequestContext<'_>) -> HandlerResult
     let StoredRecord {
         id, record: read, ..
     } = find(context).await?;
-    restore_upgrade::require_switchovers(context).await?;
+    cross_version_restore::require_switchovers(context).await?;
     check_free(context, &name).await?;
     check_vacancy(&read, here)?;
     if context.params.flag("ManageMasterUserPassword")? {

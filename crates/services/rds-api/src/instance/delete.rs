@@ -2,8 +2,8 @@
 
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::{
-    DesiredInstanceState, Instance, InstanceContinuousBackup, InstanceStatus, KmsKeyLock,
-    RetainedBackupSource,
+    DeletedInstanceWithBackups, DesiredInstanceState, Instance, InstanceContinuousBackup,
+    InstanceStatus, KmsKeyLock,
 };
 
 use crate::instance::lifecycle::write;
@@ -63,7 +63,7 @@ async fn retain_backups(
     else {
         return Ok(txn);
     };
-    let retained = (!goes).then(|| RetainedBackupSource {
+    let retained = (!goes).then(|| DeletedInstanceWithBackups {
         region: None,
         instance: stored.id.clone(),
         created_at: instance.created_at,

@@ -3,12 +3,12 @@
 
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::{DesiredInstanceState, Instance, InstanceStatus, QueuedInstanceOperation};
-use quorate_wire::request_parameters::ParameterBackedRecord;
+use quorate_wire::parameter_tables::ParameterBackedRecord;
 
 use crate::automated_backups::InstanceBackupRecords;
 use crate::instance::preloaded_records::RegionDatabaseRecords;
 use crate::instance::{time_windows, xml};
-use crate::request_params::INSTANCES;
+use crate::request_param_tables::INSTANCES;
 use crate::{
     HandlerResult, RdsError, RequestContext, Result, refused, snapshot, stored_option_checks,
 };

@@ -11,7 +11,7 @@ pub(crate) mod preloaded_records;
 mod replica;
 mod storage;
 pub(crate) mod time_windows;
-pub(crate) mod upgrade;
+pub(crate) mod upgrade_preconditions;
 pub(crate) mod validation;
 pub(crate) mod xml;
 

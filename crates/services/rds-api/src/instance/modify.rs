@@ -11,7 +11,7 @@ use crate::instance::create::{hold_parameter_group, parameter_group_for};
 use crate::instance::lifecycle::{takes_changes, write};
 use crate::instance::modify_plan::ModifyInstanceRequest;
 use crate::instance::preloaded_records::RegionDatabaseRecords;
-use crate::instance::{iam_auth, time_windows, upgrade, validation};
+use crate::instance::{iam_auth, time_windows, upgrade_preconditions, validation};
 use crate::master_secret::ManagedPasswordChange;
 use crate::{
     HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier, option_group,
@@ -169,7 +169,13 @@ async fn take_version(
     let engines = AvailableEngines::read(context).await?;
     let from = (current.as_str(), settings.reported_version());
     let allow_major = requested.allow_major;
-    if upgrade::keeps_stand_in(&engines, &settings.engine, from, version, allow_major)? {
+    if upgrade_preconditions::keeps_stand_in(
+        &engines,
+        &settings.engine,
+        from,
+        version,
+        allow_major,
+    )? {
         requested.version_asked = requested.engine_version.replace(current.clone());
         return Ok(None);
     }
@@ -189,14 +195,17 @@ async fn take_version(
         return Ok(None);
     }
 
-    let target = upgrade::target(&engines, &settings.engine, from, version, allow_major)?;
+    let target =
+        upgrade_preconditions::target(&engines, &settings.engine, from, version, allow_major)?;
     requested.engine_version = Some(target.version.clone());
     if major_of(&target.version) == major_of(current) {
         return Ok(None);
     }
     let multi_az = requested.multi_az.unwrap_or(settings.multi_az);
     let read = (fleet, &engines);
-    let group = upgrade::check_major(context, read, stored, &target.version, multi_az).await?;
+    let group =
+        upgrade_preconditions::check_major(context, read, stored, &target.version, multi_az)
+            .await?;
     requested.version_asked = target.reported;
     requested.next_group = Some(group);
     requested.parameter_group = None;

@@ -6,7 +6,7 @@
 use quorate_control::{EndpointAddress, StoredRecord};
 use quorate_rds::decide::storage::growth_min;
 use quorate_rds::model::{Instance, InstanceSettings, PasswordVerifier, PendingChanges};
-use quorate_wire::request_parameters::ParameterBackedRecord;
+use quorate_wire::parameter_tables::ParameterBackedRecord;
 
 use crate::instance::storage::{StorageSettings, StorageType, check_threshold};
 use crate::{Result, refused};

@@ -5,7 +5,7 @@ use quorate_postgres::RECOVERY_TARGET;
 use quorate_rds::cross_region::{arn_in, for_this_region};
 use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::{
-    CrossRegionReplicationPurpose, Instance, InstanceSettings, ParameterGroup, StoredOptions,
+    Instance, InstanceSettings, ParameterGroup, ReplicaOrBackupReplication, StoredOptions,
     id_of_cluster,
 };
 use quorate_rds::offerings::{EngineProgram, version_key};
@@ -77,7 +77,7 @@ async fn create_of_far(
     far: CrossRegionResource,
 ) -> HandlerResult {
     let (following, replicas) = far
-        .follow(context, CrossRegionReplicationPurpose::Replica)
+        .follow(context, ReplicaOrBackupReplication::Replica)
         .await?;
     check_count(&following.name, replicas)?;
     let mut source = following.source.clone();

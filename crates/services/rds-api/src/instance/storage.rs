@@ -2,7 +2,7 @@
 
 use quorate_rds::decide::storage::growth_min;
 use quorate_rds::model::InstanceSettings;
-use quorate_wire::request_parameters::ParameterBackedRecord;
+use quorate_wire::parameter_tables::ParameterBackedRecord;
 
 use crate::{RdsError, Result, invalid, refused};
 

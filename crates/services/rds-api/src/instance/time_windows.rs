@@ -1,7 +1,7 @@
 //! Backup and maintenance windows: `04:00-04:30` and `sun:05:00-sun:05:30`, in UTC.
 
 use quorate_base::{WindowValidationError, check_windows};
-use quorate_wire::request_parameters::ParameterBackedRecord;
+use quorate_wire::parameter_tables::ParameterBackedRecord;
 
 use crate::{RdsError, RequestContext, Result};
 

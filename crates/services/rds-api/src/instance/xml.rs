@@ -15,7 +15,7 @@ use crate::instance::preloaded_records::RegionDatabaseRecords;
 use crate::instance::storage::throughput_mibps;
 use crate::master_secret::with_secret;
 use crate::parameter_group::{instance_status, member_status};
-use crate::request_params::INSTANCES;
+use crate::request_param_tables::INSTANCES;
 use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
 use crate::{RequestContext, option_group, stored_option_checks, subnet_group};
 

@@ -2,7 +2,8 @@
 
 use quorate_rds::proxies::Proxy;
 use quorate_wire::call_permissions::{
-    CallerAllowRequirement, OwnerDataToFetch, RequiredPermission, ServiceRole, ServiceRoleExemption,
+    CallerAllowRequirement, OwnerDataToFetch, PermissionViaServiceRole, RequiredPermission,
+    ServiceRole,
 };
 use quorate_wire::model::OperationEnum;
 
@@ -50,7 +51,7 @@ impl PermissionCollector<'_> {
                 .into_iter()
                 .take(SECRETS_MAX);
             let secrets = entries.filter_map(|entry| entry.text("SecretArn"));
-            let role = proxy_role(self.context)?.map(ServiceRoleExemption::IfAllowed);
+            let role = proxy_role(self.context)?.map(PermissionViaServiceRole::IfAllowed);
             self.steps.extend(secrets.map(|arn| {
                 RequiredPermission::new("secretsmanager:GetSecretValue", arn)
                     .looked_up(OwnerDataToFetch::Data)

@@ -12,7 +12,7 @@ use quorate_wire::query_resource_rules::{mentions, with_request_tags};
 
 use super::condition_keys::{RdsConditionKeys, with_request_keys};
 use super::resource_attributes::{
-    BackupIamAttributes, IamResourceAttributes, kind_and_id, with_tags,
+    AutomatedBackupIamAttributes, IamResourceAttributes, kind_and_id, with_tags,
 };
 use super::rules::{self, ArnResourceKind, ResourceParameterUsage};
 use crate::model::{Op, member as m};
@@ -81,36 +81,7 @@ pub(crate) async fn needs(
         facts: None,
     };
     for (used, name) in mentioned {
-        match used {
-            ResourceParameterUsage::Global => gathered.add_global(name).await?,
-            ResourceParameterUsage::GlobalMember => gathered.add_member(name).await?,
-            ResourceParameterUsage::Plain(_)
-                if action.signature().has(m::ResourceName)
-                    && name.starts_with(&GlobalCluster::arn(context.account, "")) =>
-            {
-                gathered.add_global(name).await?
-            }
-            ResourceParameterUsage::Plain(kind) => {
-                gathered
-                    .add(action, kind, name, OwnerDataToFetch::Resource)
-                    .await?
-            }
-            ResourceParameterUsage::Source(kind) => {
-                gathered
-                    .add(action, kind, name, OwnerDataToFetch::Data)
-                    .await?
-            }
-            ResourceParameterUsage::Creates(kind, other) => {
-                gathered
-                    .add(other, kind, name, OwnerDataToFetch::Resource)
-                    .await?
-            }
-            ResourceParameterUsage::Further(kind) => gathered.add_further(kind, name).await?,
-            ResourceParameterUsage::Backups => gathered.add_backups(name)?,
-            ResourceParameterUsage::Role(demand) => {
-                gathered.own.push(pass_role(name, "rds").demanding(demand))
-            }
-        }
+        gathered.add_mentioned(used, name).await?;
     }
     gathered.add_deny_only().await?;
     gathered.add_proxy_parts().await?;
@@ -126,6 +97,38 @@ pub(super) fn on(action: Op, arn: &Arn) -> RequiredPermission {
 }
 
 impl PermissionCollector<'_> {
+    /// Adds the permissions for one resource that a request parameter names.
+    async fn add_mentioned(&mut self, used: ResourceParameterUsage, name: &str) -> Result<()> {
+        let (context, action) = (self.context, self.action);
+        match used {
+            ResourceParameterUsage::Global => self.add_global(name).await?,
+            ResourceParameterUsage::GlobalMember => self.add_member(name).await?,
+            ResourceParameterUsage::Plain(_)
+                if action.signature().has(m::ResourceName)
+                    && name.starts_with(&GlobalCluster::arn(context.account, "")) =>
+            {
+                self.add_global(name).await?
+            }
+            ResourceParameterUsage::Plain(kind) => {
+                self.add(action, kind, name, OwnerDataToFetch::Resource)
+                    .await?
+            }
+            ResourceParameterUsage::Source(kind) => {
+                self.add(action, kind, name, OwnerDataToFetch::Data).await?
+            }
+            ResourceParameterUsage::Creates(kind, other) => {
+                self.add(other, kind, name, OwnerDataToFetch::Resource)
+                    .await?
+            }
+            ResourceParameterUsage::Further(kind) => self.add_further(kind, name).await?,
+            ResourceParameterUsage::Backups => self.add_backups(name)?,
+            ResourceParameterUsage::Role(demand) => {
+                self.own.push(pass_role(name, "rds").demanding(demand))
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn here(&self, resource: String) -> Arn {
         Arn {
             service: "rds".into(),
@@ -242,7 +245,7 @@ impl PermissionCollector<'_> {
     /// on the backups' own ARN, or on their source database's, also refuses the request.
     fn add_backups(&mut self, name: &str) -> Result<()> {
         let view = self.context.catalog().view();
-        let Some(backups) = BackupIamAttributes::find(view, name)? else {
+        let Some(backups) = AutomatedBackupIamAttributes::find(view, name)? else {
             let arn = self.locate(ArnResourceKind::AutoBackup, name)?;
             self.own.push(on(self.action, &arn));
             return Ok(());

@@ -105,7 +105,7 @@ impl IamResourceAttributes {
 }
 
 /// The automated backups of one instance or cluster.
-pub(super) struct BackupIamAttributes {
+pub(super) struct AutomatedBackupIamAttributes {
     /// The last part of the automated backups' own ARN, as opposed to that of their source database.
     pub(super) own: String,
     /// The kind and name of the backups' source instance or cluster, which may be deleted.
@@ -116,12 +116,12 @@ pub(super) struct BackupIamAttributes {
     pub(super) resource: IamResourceAttributes,
 }
 
-impl BackupIamAttributes {
+impl AutomatedBackupIamAttributes {
     /// Finds automated backups by their ARN, or by their source's resource id.
     pub(super) fn find(
         view: &View,
         name: &str,
-    ) -> Result<Option<BackupIamAttributes>, CatalogError> {
+    ) -> Result<Option<AutomatedBackupIamAttributes>, CatalogError> {
         let is_meant = |id: &str| {
             id.eq_ignore_ascii_case(name) || name.ends_with(&InstanceContinuousBackup::resource(id))
         };
@@ -130,7 +130,7 @@ impl BackupIamAttributes {
                 (ArnResourceKind::Cluster, name.to_owned())
             })
         };
-        let live = |id: &str, source, resource| BackupIamAttributes {
+        let live = |id: &str, source, resource| AutomatedBackupIamAttributes {
             own: InstanceContinuousBackup::resource(id),
             source,
             region: None,
@@ -163,7 +163,7 @@ impl BackupIamAttributes {
                 &kept.settings,
                 kept.settings.recorded.backup_tags.clone(),
             );
-            Some(BackupIamAttributes {
+            Some(AutomatedBackupIamAttributes {
                 region: kept.region,
                 is_retained: true,
                 ..live(&it.id, source_of(&kept.instance), resource)

@@ -1,7 +1,7 @@
 //! For each RDS action, the request parameters that name the resources on which IAM must authorize it.
 
 use quorate_wire::call_permissions::CallerAllowRequirement;
-use quorate_wire::call_permissions::condition_keys::{ConditionKeyPrefix, rds};
+use quorate_wire::call_permissions::condition_keys::{TagConditionKeyPrefix, rds};
 use quorate_wire::query_resource_rules::ResourceParameterRule;
 
 use crate::model::{Op, member as m};
@@ -27,7 +27,7 @@ pub(super) enum ArnResourceKind {
 }
 
 impl ArnResourceKind {
-    pub(super) fn tag_prefix(self) -> Option<ConditionKeyPrefix> {
+    pub(super) fn tag_prefix(self) -> Option<TagConditionKeyPrefix> {
         Some(match self {
             ArnResourceKind::Db => rds::DbTag,
             ArnResourceKind::Cluster => rds::ClusterTag,

@@ -3,7 +3,7 @@
 use quorate_control::{Txn, retry};
 use quorate_rds::offerings::is_minor_upgrade;
 
-use crate::restore_upgrade::later_version;
+use crate::cross_version_restore::later_version;
 use crate::snapshot::{lookup, xml};
 use crate::{HandlerResult, RdsError, RequestContext};
 

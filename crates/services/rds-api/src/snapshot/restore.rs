@@ -7,10 +7,10 @@ use quorate_rds::model::{
 };
 use quorate_rds::offerings::{is_minor_upgrade, matches_version};
 
+use crate::cross_version_restore::later_version;
 use crate::engines::AvailableEngines;
 use crate::instance::create::{insert, intent};
 use crate::instance::{derived_settings, time_windows, validation};
-use crate::restore_upgrade::later_version;
 use crate::snapshot::lookup;
 use crate::{HandlerResult, RdsError, RequestContext, Result, identifier, refused};
 

@@ -138,14 +138,8 @@ async fn a_password_that_rds_makes_is_read_rotated_and_taken_back() {
     let own = "&ManageMasterUserPassword=false&MasterUserPassword=secret99";
     world.ok(&format!("{MODIFY}{own}")).await;
     assert_eq!(world.ok(SHOW).await.text(ARN), None);
-    assert!(
-        world
-            .catalog
-            .list::<MasterUserSecret>()
-            .await
-            .unwrap()
-            .is_empty()
-    );
+    let secrets = world.catalog.list::<MasterUserSecret>().await.unwrap();
+    assert!(secrets.is_empty());
     let (status, gone) = call(&world, "GetSecretValue", json!({ "SecretId": arn })).await;
     assert_eq!(
         (status, &gone["__type"]),

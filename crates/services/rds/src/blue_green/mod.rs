@@ -5,8 +5,8 @@
 
 mod controller;
 mod deployment;
+mod green_conversion;
 mod pair;
-mod provision;
 mod rename;
 mod side;
 
@@ -14,4 +14,4 @@ pub use controller::BlueGreenController;
 pub use deployment::{BlueGreenDeployment, BlueGreenStage};
 pub use deployment::{BlueGreenSideState, GreenSettings};
 pub use pair::LoadedBlueGreenDeployment;
-pub use side::{BlueGreenDatabase, BlueGreenWriter};
+pub use side::{BlueGreenDatabase, BlueGreenWriterLocation};

@@ -13,7 +13,7 @@ use crate::model::{
     ClientAccessLevel, DesiredInstanceState, Instance, InstanceStatus, ParameterGroup,
     PasswordVerifier, RemoteFollowerRegistration,
 };
-use crate::proxies::PlannedFailoverOrReboot;
+use crate::proxies::ProxyDrainCause;
 
 /// The blue or the green database of a deployment.
 #[derive(Debug, Clone, PartialEq)]
@@ -37,7 +37,7 @@ macro_rules! either {
 
 /// The writer of a blue/green deployment's side, while it serves.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BlueGreenWriter {
+pub struct BlueGreenWriterLocation {
     /// The node that runs the writer.
     pub node: NodeId,
     /// The resource id under which the writer's node knows its server.
@@ -104,13 +104,13 @@ impl BlueGreenDatabase {
     }
 
     /// The side's writer, while it serves.
-    pub fn writer(&self) -> Option<BlueGreenWriter> {
+    pub fn writer(&self) -> Option<BlueGreenWriterLocation> {
         match self {
             BlueGreenDatabase::Instance(StoredRecord { record, .. }) => {
                 let topology = Some(&record.topology).filter(|it| {
                     it.is_serving() && record.desired == DesiredInstanceState::Running
                 })?;
-                Some(BlueGreenWriter {
+                Some(BlueGreenWriterLocation {
                     node: topology.primary.clone()?,
                     member: record.resource_id.clone(),
                     address: topology.primary_member()?.address?,
@@ -119,7 +119,7 @@ impl BlueGreenDatabase {
             }
             BlueGreenDatabase::Cluster(StoredRecord { record, .. }) => {
                 let member = record.writer_member().filter(|_| record.writer_runs())?;
-                Some(BlueGreenWriter {
+                Some(BlueGreenWriterLocation {
                     node: member.node.clone()?,
                     member: member.resource_id.clone(),
                     address: member.address?,
@@ -275,11 +275,11 @@ impl BlueGreenDatabase {
     }
 
     /// The interruption that a switchover causes for this side's proxies.
-    pub fn interruption(&self) -> PlannedFailoverOrReboot {
+    pub fn interruption(&self) -> ProxyDrainCause {
         match self {
-            BlueGreenDatabase::Instance(it) => PlannedFailoverOrReboot::failover(&it.record),
+            BlueGreenDatabase::Instance(it) => ProxyDrainCause::failover(&it.record),
             BlueGreenDatabase::Cluster(it) => {
-                PlannedFailoverOrReboot::of_members(&it.record, it.record.members.values())
+                ProxyDrainCause::of_members(&it.record, it.record.members.values())
             }
         }
     }

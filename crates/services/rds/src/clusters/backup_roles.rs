@@ -19,7 +19,7 @@ pub const ARCHIVER_PAUSE_MS: u64 = 10_000;
 const ARCHIVER_PAUSES_MAX: u32 = 3;
 /// The next step in assigning a node to archive an Aurora cluster's redo log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ArchiverAssignmentStep {
+pub enum RedoArchiverAssignmentStep {
     /// Leave the archiver as it is, for now.
     Wait,
     /// The current log archiving attempt has ended, for this reason.
@@ -41,14 +41,14 @@ pub fn decide_archiver(
     nodes: &[NodeId],
     alive: &BTreeSet<NodeId>,
     now: UnixMillis,
-) -> ArchiverAssignmentStep {
+) -> RedoArchiverAssignmentStep {
     if let Some(open) = attempt.filter(|attempt| attempt.is_open()) {
         return if !is_wanted {
-            ArchiverAssignmentStep::Over(String::from("the log is not archived any more"))
+            RedoArchiverAssignmentStep::Over(String::from("the log is not archived any more"))
         } else if alive.contains(&open.node) {
-            ArchiverAssignmentStep::Wait
+            RedoArchiverAssignmentStep::Wait
         } else {
-            ArchiverAssignmentStep::Over(format!("node {} does not answer", open.node))
+            RedoArchiverAssignmentStep::Over(format!("node {} does not answer", open.node))
         };
     }
     let is_early = attempt.is_some_and(|last| {
@@ -59,11 +59,11 @@ pub fn decide_archiver(
     let able: Vec<&NodeId> = nodes.iter().filter(|node| alive.contains(node)).collect();
     // Rotate through the nodes: the cause of a failure may be local to one.
     match (number as usize).checked_rem(able.len()) {
-        Some(turn) if is_wanted && !is_early => ArchiverAssignmentStep::Begin {
+        Some(turn) if is_wanted && !is_early => RedoArchiverAssignmentStep::Begin {
             node: able[turn].clone(),
             number: number.saturating_add(1),
         },
-        _ => ArchiverAssignmentStep::Wait,
+        _ => RedoArchiverAssignmentStep::Wait,
     }
 }
 

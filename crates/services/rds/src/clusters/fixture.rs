@@ -6,12 +6,12 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, NodeId, UnixMillis};
 
 use crate::clusters::model::{
-    Cluster, ClusterEndpoints, ClusterMember, ClusterMemberRunIntent, ClusterSettings,
-    ClusterStatus, ClusterUpgradeHistory, PendingClusterChanges, PendingMemberChanges,
+    Cluster, ClusterEndpoints, ClusterMember, ClusterSettings, ClusterStatus,
+    ClusterUpgradeHistory, MemberDeletionIntent, PendingClusterChanges, PendingMemberChanges,
 };
 use crate::model::ClientAccessLevel;
 use crate::model::{
-    CopyLifecycleState, DesiredInstanceState, EngineParameterStatus, InstanceStatus,
+    DesiredInstanceState, EngineParameterStatus, InstanceMemberLifecycle, InstanceStatus,
     PasswordVerifier, StoredOptions,
 };
 
@@ -49,11 +49,11 @@ pub fn member(number: u16, node: NodeId) -> ClusterMember {
         publicly_accessible: false,
         copy_tags_to_snapshot: false,
         pending: PendingMemberChanges::default(),
-        desired: ClusterMemberRunIntent::Running,
+        desired: MemberDeletionIntent::Running,
         order: None,
         status: InstanceStatus::Available,
         node: Some(node),
-        state: CopyLifecycleState::Running,
+        state: InstanceMemberLifecycle::Running,
         address: Some(address(number)),
         following: Some(Epoch(3)),
         incarnation: 1,

@@ -12,7 +12,7 @@ use crate::offerings::{EngineProgram, FORCE_SSL, find_aurora_default, find_defau
 
 /// The parameters for the engine of an Aurora DB instance, except those that depend on its role as writer or reader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AuroraEngineParameters {
+pub struct AuroraMemberEffectiveParameters {
     /// The engine's settings by name, with formulas such as `{DBInstanceClassMemory/32768}` evaluated.
     pub settings: BTreeMap<String, String>,
     /// Whether connections without TLS are refused.
@@ -76,7 +76,7 @@ pub fn member_parameters(
     cluster: &Cluster,
     member: &ClusterMember,
     merged: &ParameterGroup,
-) -> Result<AuroraEngineParameters, EffectiveParametersError> {
+) -> Result<AuroraMemberEffectiveParameters, EffectiveParametersError> {
     let version = &cluster.settings.engine_version;
     let class = cluster
         .class_of(member)
@@ -114,7 +114,7 @@ pub fn member_parameters(
         .access
         .restrict(EngineProgram::of_version(version), &mut wanted.settings);
     let digest = wanted.digest();
-    Ok(AuroraEngineParameters {
+    Ok(AuroraMemberEffectiveParameters {
         settings: wanted.settings,
         force_ssl: wanted.force_ssl,
         token_logins: wanted.token_logins,

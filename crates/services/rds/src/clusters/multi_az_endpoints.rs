@@ -13,7 +13,7 @@ use quorate_control::{CatalogError, Endpoint, EndpointAddress, StoredRecord, Txn
 use crate::clusters::record_changes::{
     member_endpoint_id, protocol_of, reader_endpoint_id, write_endpoints,
 };
-use crate::model::{CopyLifecycleState, Instance, TopologyRole, cluster_named};
+use crate::model::{Instance, InstanceMemberLifecycle, PrimaryOrStandby, cluster_named};
 
 /// The reader and instance endpoints of a Multi-AZ DB cluster, by id; empty for a plain instance.
 #[must_use]
@@ -50,7 +50,7 @@ pub fn endpoints(id: &str, instance: &Instance) -> BTreeMap<String, Endpoint> {
     for (zone, its) in &form.instances {
         let node = topology.members.keys().find(|node| node.zone() == *zone);
         let role = node.and_then(|node| topology.role_of(node));
-        let own = if role == Some(TopologyRole::Primary) {
+        let own = if role == Some(PrimaryOrStandby::Primary) {
             writing(its.endpoint, writer.clone())
         } else {
             let target = node.and_then(|node| reader_target(instance, node));
@@ -72,7 +72,7 @@ fn reader_target(instance: &Instance, node: &NodeId) -> Option<SocketAddr> {
     let is_silent = instance.cluster.as_ref()?.silent.contains(node);
     member
         .address
-        .filter(|_| member.state == CopyLifecycleState::Running && !is_silent)
+        .filter(|_| member.state == InstanceMemberLifecycle::Running && !is_silent)
 }
 
 /// Adds to a transaction the endpoints that differ between two states of a record. Either state may be absent.

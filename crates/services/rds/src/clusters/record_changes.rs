@@ -15,11 +15,11 @@ use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::{Endpoint, StoredRecord, Txn};
 
 use crate::clusters::model::{
-    Cluster, ClusterMajorUpgrade, ClusterMember, ClusterMemberRunIntent, QueuedMemberOperation,
+    Cluster, ClusterMajorUpgrade, ClusterMember, MemberDeletionIntent, QueuedMemberOperation,
     VolumeRecord,
 };
 use crate::model::{
-    CopyLifecycleState, DesiredInstanceState, EngineParameterStatus, MasterUserSecret,
+    DesiredInstanceState, EngineParameterStatus, InstanceMemberLifecycle, MasterUserSecret,
 };
 use crate::offerings::EngineProgram;
 
@@ -131,13 +131,13 @@ pub fn reader_runs(
 fn running(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>, address: SocketAddr) -> Option<Cluster> {
     let mut record = cluster.clone();
     let member = member_at(&mut record, at)?;
-    if member.desired != ClusterMemberRunIntent::Running {
+    if member.desired != MemberDeletionIntent::Running {
         return None;
     }
     member.address = Some(address);
     member.draining = None;
     member.following = Some(at.epoch);
-    set_state(member, CopyLifecycleState::Running, at.now);
+    set_state(member, InstanceMemberLifecycle::Running, at.now);
     Some(record)
 }
 
@@ -145,19 +145,19 @@ fn running(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>, address: SocketAddr) 
 /// when the record says so already, or the member is not on this node at this epoch.
 #[must_use]
 pub fn member_builds(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>) -> Option<Cluster> {
-    with_state(cluster, at, CopyLifecycleState::Building)
+    with_state(cluster, at, InstanceMemberLifecycle::Building)
 }
 
 /// Records that a member's engine was stopped on request, its mount is gone. None as for [`member_builds`].
 #[must_use]
 pub fn member_stopped(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>) -> Option<Cluster> {
-    with_state(cluster, at, CopyLifecycleState::Stopped)
+    with_state(cluster, at, InstanceMemberLifecycle::Stopped)
 }
 
 /// Records that a member cannot run on its node; `why` goes to the cluster's detail. None as for [`member_builds`].
 #[must_use]
 pub fn member_failed(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>, why: &str) -> Option<Cluster> {
-    let mut record = with_state(cluster, at, CopyLifecycleState::Failed)?;
+    let mut record = with_state(cluster, at, InstanceMemberLifecycle::Failed)?;
     record.status_detail = Some(format!("{}: {why}", at.member));
     Some(record)
 }
@@ -205,9 +205,9 @@ pub fn upgraded(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>) -> Option<Cluste
         if let Some(group) = &member_group {
             member.parameter_group.clone_from(group);
         }
-        if member.state == CopyLifecycleState::Running {
+        if member.state == InstanceMemberLifecycle::Running {
             // After a major upgrade, engines of the old version can no longer follow the writer, so they must start again.
-            set_state(member, CopyLifecycleState::Building, at.now);
+            set_state(member, InstanceMemberLifecycle::Building, at.now);
         }
     }
     Some(record)
@@ -216,7 +216,7 @@ pub fn upgraded(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>) -> Option<Cluste
 fn with_state(
     cluster: &Cluster,
     at: &MemberAgentAtEpoch<'_>,
-    state: CopyLifecycleState,
+    state: InstanceMemberLifecycle,
 ) -> Option<Cluster> {
     let mut record = cluster.clone();
     let member = member_at(&mut record, at)?;
@@ -231,7 +231,7 @@ fn with_state(
 /// should.
 #[must_use]
 pub fn may_stop_deleted_member(cluster: &Cluster, id: &str) -> bool {
-    let deleted = |member: &ClusterMember| member.desired == ClusterMemberRunIntent::Deleted;
+    let deleted = |member: &ClusterMember| member.desired == MemberDeletionIntent::Deleted;
     let handed_over = !cluster.is_writer(id)
         || cluster.desired != DesiredInstanceState::Running
         || cluster.members.values().all(deleted);
@@ -335,7 +335,7 @@ fn member_at<'c>(
 }
 
 /// Sets a member's state, and the time of its last change.
-pub fn set_state(member: &mut ClusterMember, state: CopyLifecycleState, now: UnixMillis) {
+pub fn set_state(member: &mut ClusterMember, state: InstanceMemberLifecycle, now: UnixMillis) {
     if member.state != state {
         member.state = state;
         member.since = now;
@@ -343,14 +343,14 @@ pub fn set_state(member: &mut ClusterMember, state: CopyLifecycleState, now: Uni
 }
 
 mod backup;
-mod endpoints;
+mod derived_endpoints;
 mod pause;
 mod volume_copy;
 
 pub use backup::{
     ArchivedVolumeLogFile, archiver_attempt, log_archived, log_begun, log_ended, log_idle,
 };
-pub use endpoints::{
+pub use derived_endpoints::{
     custom_endpoint_id, endpoints, global_endpoint_id, member_endpoint_id, move_endpoint,
     protocol_of, reader_endpoint_id, writer_endpoint_id,
 };

@@ -10,12 +10,12 @@ use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use crate::controller::inputs::ControllerInputs;
 use crate::events::{cluster_event, instance_event};
 use crate::model::{
-    ArchiveHealthReport, ArchiveOutageNoticeRecord, DesiredInstanceState, EventCategory,
+    ArchiveOutageNoticeRecord, DesiredInstanceState, EventCategory, NodeArchiveAccessReport,
 };
 
 /// A resource that asks for automated backups, by its identifier.
 #[derive(Clone, Copy)]
-enum ResourceWithAutomatedBackups<'w> {
+enum ArchiveOutageEventSubject<'w> {
     Instance(&'w str),
     Cluster(&'w str),
 }
@@ -65,12 +65,12 @@ pub(super) fn plan_notices(
     plans
 }
 
-fn report(world: &ControllerInputs, node: &NodeId) -> Option<ArchiveHealthReport> {
-    world.roster.report(node, ArchiveHealthReport::KEY)
+fn report(world: &ControllerInputs, node: &NodeId) -> Option<NodeArchiveAccessReport> {
+    world.roster.report(node, NodeArchiveAccessReport::KEY)
 }
 
 /// The resources that have automated backups, by resource id.
-fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, ResourceWithAutomatedBackups<'_>> {
+fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, ArchiveOutageEventSubject<'_>> {
     let wants = |desired: DesiredInstanceState, days: u32| {
         desired != DesiredInstanceState::Deleted && days > 0
     };
@@ -80,7 +80,7 @@ fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, ResourceWithAutomatedBa
         .map(|i| {
             (
                 i.record.resource_id.as_str(),
-                ResourceWithAutomatedBackups::Instance(&i.id),
+                ArchiveOutageEventSubject::Instance(&i.id),
             )
         });
     let clusters = world.clusters.iter();
@@ -89,7 +89,7 @@ fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, ResourceWithAutomatedBa
         .map(|c| {
             (
                 c.record.resource_id.as_str(),
-                ResourceWithAutomatedBackups::Cluster(&c.id),
+                ArchiveOutageEventSubject::Cluster(&c.id),
             )
         });
     instances.chain(clusters).collect()
@@ -98,16 +98,16 @@ fn backed_up(world: &ControllerInputs) -> BTreeMap<&str, ResourceWithAutomatedBa
 fn add_event(
     world: &ControllerInputs,
     txn: Txn,
-    resource: ResourceWithAutomatedBackups<'_>,
+    resource: ArchiveOutageEventSubject<'_>,
     message: &str,
     category: EventCategory,
 ) -> Txn {
     let owner = &world.config.owner;
     let (id, event) = match resource {
-        ResourceWithAutomatedBackups::Instance(id) => {
+        ArchiveOutageEventSubject::Instance(id) => {
             instance_event(world.now, owner, id, message, category)
         }
-        ResourceWithAutomatedBackups::Cluster(id) => {
+        ArchiveOutageEventSubject::Cluster(id) => {
             cluster_event(world.now, owner, id, message, category)
         }
     };

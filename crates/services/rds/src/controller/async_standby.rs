@@ -11,8 +11,8 @@ use quorate_control::{PlannedCatalogChange, StoredRecord};
 
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::next_instance_change::change;
-use crate::decide::second_standby::{
-    SecondStandbyInputs, SecondStandbyStep, decide_second_standby,
+use crate::decide::cluster_async_standby::{
+    AsyncStandbyStepInputs, SecondStandbyStep, decide_second_standby,
 };
 use crate::model::{DesiredInstanceState, EventCategory, Instance, QueuedInstanceOperation};
 
@@ -40,7 +40,7 @@ pub(super) fn plan_second_standby(
     };
     let is_only_second_intact = [topology.primary.as_ref(), first, second].map(is_damaged)
         == [Some(true), Some(true), Some(false)];
-    let step = decide_second_standby(&SecondStandbyInputs {
+    let step = decide_second_standby(&AsyncStandbyStepInputs {
         topology,
         first_alive: first.is_some_and(|first| roster.is_alive(first)),
         second_alive: second.is_some_and(|second| roster.is_alive(second)),

@@ -8,9 +8,9 @@ use crate::controller::inputs::ControllerInputs;
 use crate::decide::backup::{AutomatedBackupStep, automated_of, bases_of, decide_backup};
 use crate::events::instance_snapshot_event;
 use crate::model::{
-    ArchivedLogOffset, CrossRegionReplicationPurpose, EventCategory, Instance,
-    InstanceContinuousBackup, InstanceRestoreSource, Snapshot, SnapshotStatus, SourceRegionContact,
-    cluster_named, id_of_cluster, resource_id,
+    ArchivedLogOffset, EventCategory, Instance, InstanceContinuousBackup, InstanceRestoreSource,
+    ReplicaOrBackupReplication, Snapshot, SnapshotStatus, SourceRegionContact, cluster_named,
+    id_of_cluster, resource_id,
 };
 
 /// Plans the next step for an instance's automated backups.
@@ -100,7 +100,7 @@ fn plan_log(
     let replication = world.following.iter().find(|following| {
         following.id == backup.id && following.record.contact != SourceRegionContact::Ended
     });
-    if let Some(CrossRegionReplicationPurpose::Backups(days)) =
+    if let Some(ReplicaOrBackupReplication::Backups(days)) =
         replication.map(|following| following.record.purpose)
     {
         // These backups are replicated from another region, which may be lost. So count their retention back from their latest

@@ -5,7 +5,7 @@ use quorate_control::{PlannedCatalogChange, StoredRecord};
 use super::inputs::ControllerInputs;
 use super::next_instance_change::{change, closed_endpoint};
 use crate::clusters::record_changes::member_endpoint_id;
-use crate::model::{CopyLifecycleState, EventCategory, Instance, QueuedInstanceOperation};
+use crate::model::{EventCategory, Instance, InstanceMemberLifecycle, QueuedInstanceOperation};
 
 /// Plans recovery from a primary that has lost commits: undoes its promotion, or continues with its data once a user has accepted
 /// the loss.
@@ -17,7 +17,7 @@ pub(super) fn plan_resumption(
     if !topology.is_primary_behind() || topology.in_sync {
         return None;
     }
-    let has_failed = topology.primary_member()?.state == CopyLifecycleState::Failed;
+    let has_failed = topology.primary_member()?.state == InstanceMemberLifecycle::Failed;
     let accepted = match stored.record.order {
         Some(QueuedInstanceOperation::Reboot) if has_failed => topology.primary.as_ref(),
         Some(QueuedInstanceOperation::RebootWithFailover) if has_failed => {

@@ -10,7 +10,7 @@ use crate::clusters::record_changes::member_endpoint_id;
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::next_instance_change::{change, closed_endpoint};
 use crate::decide::sync_replication::{CAUGHT_UP_BYTES, CAUGHT_UP_MS};
-use crate::model::{CopyLifecycleState, DesiredInstanceState, EventCategory, Instance};
+use crate::model::{DesiredInstanceState, EventCategory, Instance, InstanceMemberLifecycle};
 
 /// Plans the next step of moving an instance's member off a node that is being decommissioned.
 pub(super) fn plan_departure(
@@ -61,7 +61,7 @@ fn stays(world: &ControllerInputs, node: &NodeId) -> bool {
 
 fn has_caught_up(world: &ControllerInputs, instance: &Instance, successor: &NodeId) -> bool {
     let member = instance.topology.members.get(successor);
-    let runs = member.is_some_and(|member| member.state == CopyLifecycleState::Running);
+    let runs = member.is_some_and(|member| member.state == InstanceMemberLifecycle::Running);
     let report = world.report(successor, &instance.resource_id);
     runs && report.is_some_and(|report| {
         // MariaDB reports its replication lag only as a time, not in bytes.

@@ -10,11 +10,11 @@ mod backup;
 mod commit_loss_recovery;
 mod config;
 mod decommission;
-mod endpoint_takeover;
 mod inputs;
 mod kms_key_lock;
-mod major_upgrade;
+mod major_upgrade_start;
 mod modify;
+mod name_reuse_endpoint;
 mod next_instance_change;
 mod reconcile;
 mod snapshot_cleanup;
@@ -29,5 +29,5 @@ pub use modify::plan_modification;
 pub use next_instance_change::plan_instance;
 pub use reconcile::DbInstanceController;
 pub use snapshot_cleanup::{
-    ArchivedLogRecord, SnapshotCleanupError, remove_old_log, run_snapshot_upkeep,
+    LogFolderCleanupRecord, SnapshotCleanupError, remove_old_log, run_snapshot_upkeep,
 };

@@ -2,14 +2,14 @@
 
 use quorate_base::is_within_window;
 use quorate_control::{Endpoint, PlannedCatalogChange, StoredRecord, Txn};
-use quorate_wire::request_parameters::ParameterBackedRecord;
+use quorate_wire::parameter_tables::ParameterBackedRecord;
 
 use crate::clusters::model::MemberIdentifierIndex;
 use crate::clusters::multi_az_endpoints::change_endpoints;
 use crate::clusters::record_changes::member_endpoint_id;
 use crate::controller::auto_minor_upgrade::{awaits_replica, plan_replica_patch};
 use crate::controller::inputs::ControllerInputs;
-use crate::controller::major_upgrade::{
+use crate::controller::major_upgrade_start::{
     begun_upgrade, plan_refusal, plan_replica_upgrade, plan_upgrade,
 };
 use crate::controller::next_instance_change::{change, closed_endpoint};
@@ -119,6 +119,23 @@ fn replace<T>(setting: &mut T, by: Option<T>) {
     }
 }
 
+/// The restart that pending changes need. A class or version change always needs one, even if the parameters stay the same.
+fn restart_for(
+    instance: &Instance,
+    pending: &PendingChanges,
+    is_major: bool,
+) -> Option<QueuedInstanceOperation> {
+    if pending.class.is_none() && pending.engine_version.is_none() {
+        return None;
+    }
+    // A major upgrade rebuilds the standby, so it needs a plain reboot and no switchover.
+    Some(if is_major {
+        QueuedInstanceOperation::Reboot
+    } else {
+        decide_renewal(instance)
+    })
+}
+
 /// Applies the pending changes that are independent of all others, and need no restart.
 fn set_plain(settings: &mut InstanceSettings, pending: PendingChanges) {
     replace(&mut settings.iam_authentication, pending.iam_authentication);
@@ -157,15 +174,8 @@ fn take(
     } else {
         InstanceStatus::Modifying
     };
-    // A class or version change always needs a restart, even if the parameters stay the same.
-    if pending.class.is_some() || pending.engine_version.is_some() {
-        // A major upgrade rebuilds the standby, so it needs a plain reboot and no switchover.
-        let is_major = record.upgrade.is_some();
-        record.order = Some(if is_major {
-            QueuedInstanceOperation::Reboot
-        } else {
-            decide_renewal(&stored.record)
-        });
+    if let Some(restart) = restart_for(&stored.record, &pending, record.upgrade.is_some()) {
+        record.order = Some(restart);
     }
     if pending.engine_version.is_some() {
         settings.version_asked = None;

@@ -11,9 +11,9 @@ use crate::controller::auto_minor_upgrade::plan_patch;
 use crate::controller::backup::plan_backup;
 use crate::controller::commit_loss_recovery::plan_resumption;
 use crate::controller::decommission::plan_departure;
-use crate::controller::endpoint_takeover::plan_endpoint_takeover;
 use crate::controller::inputs::ControllerInputs;
 use crate::controller::modify::plan_modification;
+use crate::controller::name_reuse_endpoint::plan_endpoint_takeover;
 use crate::controller::storage::{plan_storage, space_of};
 use crate::controller::trial_restore::plan_trial;
 use crate::decide::failover::{FailoverDecision, FailoverInputs, decide_failover};
@@ -21,11 +21,11 @@ use crate::decide::status_transitions::{InstanceStatusInputs, decide_status};
 use crate::desired_parameters::parameters_in_force;
 use crate::events::instance_event;
 use crate::model::{
-    CopyLifecycleState, DesiredInstanceState, EventCategory, Instance, InstanceStatus,
+    DesiredInstanceState, EventCategory, Instance, InstanceMemberLifecycle, InstanceStatus,
     MasterUserSecret, MemberReport, QueuedInstanceOperation, SnapshotStatus,
 };
 use crate::offerings::version_notice;
-use crate::proxies::{PlannedFailoverOrReboot, ProxyDrainStatus};
+use crate::proxies::{ProxyDrainCause, ProxyDrainStatus};
 
 /// The maximum standby lag for a planned failover. MySQL reports lag in whole seconds.
 const HAND_OVER_LAG_MS: u64 = 1_000;
@@ -183,7 +183,7 @@ fn plan_failover(
                 && !topology.is_primary_behind();
             if is_well
                 && let ProxyDrainStatus::Pending(plan) =
-                    PlannedFailoverOrReboot::failover(instance).clearance(&world.view, world.now)
+                    ProxyDrainCause::failover(instance).clearance(&world.view, world.now)
             {
                 return plan;
             }
@@ -428,7 +428,7 @@ fn plan_status(
     let topology = &instance.topology;
     let group = world.group_of(instance);
     let all_stopped = topology.members.iter().all(|(node, member)| {
-        member.state == CopyLifecycleState::Stopped || !world.roster.is_alive(node)
+        member.state == InstanceMemberLifecycle::Stopped || !world.roster.is_alive(node)
     });
     let facts = InstanceStatusInputs {
         // Skip the parameter check for an available instance: it evaluates formulas, and that status does not depend on it.

@@ -14,7 +14,7 @@ use crate::events::{RegionAccount, instance_snapshot_event};
 use crate::model::{
     EventCategory, InstanceContinuousBackup, Snapshot, SnapshotObject, SnapshotStatus,
 };
-use crate::snapshot_pack_transfer::{self, SnapshotPackStorageError};
+use crate::snapshot_pack_storage::{self, SnapshotPackStorageError};
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
 
@@ -107,18 +107,18 @@ async fn poll(
 }
 
 /// A catalog record that describes archived log files.
-pub trait ArchivedLogRecord: Record + Clone {
+pub trait LogFolderCleanupRecord: Record + Clone {
     /// The archive folders that are no longer needed, and await deletion.
     fn going(&mut self) -> &mut BTreeSet<String>;
 }
 
-impl ArchivedLogRecord for InstanceContinuousBackup {
+impl LogFolderCleanupRecord for InstanceContinuousBackup {
     fn going(&mut self) -> &mut BTreeSet<String> {
         &mut self.going
     }
 }
 
-impl ArchivedLogRecord for ClusterContinuousBackup {
+impl LogFolderCleanupRecord for ClusterContinuousBackup {
     fn going(&mut self) -> &mut BTreeSet<String> {
         &mut self.going
     }
@@ -128,7 +128,7 @@ impl ArchivedLogRecord for ClusterContinuousBackup {
 ///
 /// # Errors
 /// [`SnapshotCleanupError`]; the call can be retried.
-pub async fn remove_old_log<R: ArchivedLogRecord>(
+pub async fn remove_old_log<R: LogFolderCleanupRecord>(
     replica: &Arc<CatalogReplica>,
     archive: Option<&Archive>,
     term: u64,
@@ -205,7 +205,7 @@ async fn objects_of(
     let Some(object) = &snapshot.object else {
         return Ok(Vec::new());
     };
-    let manifest = snapshot_pack_transfer::read_if_intact(archive, object)
+    let manifest = snapshot_pack_storage::read_if_intact(archive, object)
         .await?
         .unwrap_or_default();
     let names = manifest

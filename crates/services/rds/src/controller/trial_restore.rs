@@ -5,7 +5,7 @@ use quorate_control::{PlannedCatalogChange, StoredRecord, Txn};
 use crate::controller::backup::automated;
 use crate::controller::inputs::ControllerInputs;
 use crate::decide::backup::choose_restore;
-use crate::decide::trial_restore::{TrialRestoreStartAction, decide_trial};
+use crate::decide::trial_restore::{TrialRestoreNextStep, decide_trial};
 use crate::model::{Instance, InstanceContinuousBackup, InstanceStatus, TrialRestore};
 use crate::offerings::major_of;
 
@@ -60,14 +60,14 @@ pub(super) fn plan_trial(
     let mut record = log.clone();
     let epoch = stored.record.topology.epoch;
     let what = match decide_trial(log.checksums.as_ref(), epoch, choose, every_ms, world.now)? {
-        TrialRestoreStartAction::Order(order) => {
+        TrialRestoreNextStep::Order(order) => {
             if order.outcome.is_none() {
                 record.drop_checksums(id);
             }
             record.checksums = Some(order);
             String::from("the request for a trial's checksums is updated")
         }
-        TrialRestoreStartAction::Begin(restore) => {
+        TrialRestoreNextStep::Begin(restore) => {
             let node = place(world, &stored.record)?;
             let what = format!("its newest backup is restored for a test on {node}");
             record.trial = Some(TrialRestore {

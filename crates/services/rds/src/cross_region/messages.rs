@@ -89,7 +89,7 @@ pub(super) struct PolledSourceCluster {
 
 /// The target of a cross-region replication tunnel: the primary from which this replica replicates, at this epoch.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct ReplicationTunnelTarget {
+pub(super) struct OpenReplicaTunnelRequest {
     pub(super) replica: String,
     pub(super) epoch: Epoch,
 }

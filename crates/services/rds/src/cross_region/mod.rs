@@ -12,7 +12,7 @@ mod replica_source_cache;
 mod replication_certificates;
 mod rpc_handlers;
 mod snapshot_copy;
-mod snapshot_sharing;
+mod snapshot_copy_access;
 
 pub use messages::{CrossRegionLookupRequest, FIND, RemoteInstance, arn_in, for_this_region};
 pub use poller::CrossRegionPoller;
@@ -21,4 +21,4 @@ pub use replication_certificates::EngineCertificateInputs;
 pub use rpc_handlers::route;
 pub use snapshot_copy::ManifestRewriter;
 pub use snapshot_copy::{pending_cluster_copy, pending_copy};
-pub use snapshot_sharing::CrossRegionHandlerContext;
+pub use snapshot_copy_access::CrossRegionHandlerContext;

@@ -17,7 +17,7 @@ use quorate_control::{
     Catalog, CatalogError, CatalogReplica, CrossRegionCaller, Record, RegionLink, RegionLinkError,
     StoredRecord, Txn,
 };
-use quorate_neighbours::{NeighbourError, NeighbourRegion};
+use quorate_neighbours::{CrossRegionCallError, NeighbourRegion};
 
 use super::global_gossip::AcknowledgedGlobalRecords;
 use super::messages::{LEAVE, SourcePollRequest, SourcePollResponse, VISIT};
@@ -26,8 +26,8 @@ use crate::clusters::model::{ClusterSnapshot, CrossRegionClusterSource};
 use crate::events::{RegionAccount, instance_event};
 use crate::global::GlobalCluster;
 use crate::model::{
-    CrossRegionInstanceSource, CrossRegionReplicationPurpose, EventCategory,
-    RemoteFollowerRegistration, Snapshot, SnapshotStatus, SourceRegionContact,
+    CrossRegionInstanceSource, EventCategory, RemoteFollowerRegistration,
+    ReplicaOrBackupReplication, Snapshot, SnapshotStatus, SourceRegionContact,
 };
 
 const STEP_EVERY: Duration = Duration::from_secs(1);
@@ -57,7 +57,7 @@ pub struct CrossRegionPoller {
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CrossRegionPollError {
     #[error(transparent)]
-    Neighbour(#[from] NeighbourError),
+    Neighbour(#[from] CrossRegionCallError),
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]
@@ -217,10 +217,10 @@ impl CrossRegionPoller {
                 match self.catalog.view().read::<CrossRegionInstanceSource>(id)? {
                     None => Ok(()),
                     Some(following) => match following.record.purpose {
-                        CrossRegionReplicationPurpose::Replica => {
+                        ReplicaOrBackupReplication::Replica => {
                             self.follow_for_replica(&following).await
                         }
-                        CrossRegionReplicationPurpose::Backups(days) => {
+                        ReplicaOrBackupReplication::Backups(days) => {
                             self.follow_backups(&following, days).await
                         }
                     },
@@ -316,12 +316,12 @@ impl CrossRegionPoller {
         &self,
         following: &CrossRegionInstanceSource,
         visit: &SourcePollRequest,
-    ) -> Result<SourcePollResponse, NeighbourError> {
+    ) -> Result<SourcePollResponse, CrossRegionCallError> {
         match NeighbourRegion::new(&self.links, &following.region)
             .ask(VISIT, visit)
             .await
         {
-            Err(NeighbourError::Link(RegionLinkError::GivenUp(_))) => {
+            Err(CrossRegionCallError::Link(RegionLinkError::GivenUp(_))) => {
                 Ok(SourcePollResponse::Forgotten)
             }
             news => news,

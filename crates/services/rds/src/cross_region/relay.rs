@@ -29,7 +29,7 @@ use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::EngineCertificateInputs;
-use super::messages::ReplicationTunnelTarget;
+use super::messages::OpenReplicaTunnelRequest;
 use crate::offerings::EngineProgram;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -38,7 +38,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 const CONNECTIONS_MAX: usize = 16;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
-type RelayTlsError = Box<dyn std::error::Error + Send + Sync>;
+type ReplicationTunnelTlsError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A local port that forwards to the primary of a replica's cross-region source, at one epoch. Its connections end when it is
 /// dropped.
@@ -66,7 +66,7 @@ impl CrossRegionRelay {
             view: view.clone(),
             ip,
             neighbour,
-            upstream: ReplicationTunnelTarget {
+            upstream: OpenReplicaTunnelRequest {
                 replica: replica.to_owned(),
                 epoch,
             },
@@ -87,7 +87,7 @@ struct RelayConnectionForwarder {
     view: View,
     ip: IpAddr,
     neighbour: NeighbourRegion,
-    upstream: ReplicationTunnelTarget,
+    upstream: OpenReplicaTunnelRequest,
     program: EngineProgram,
 }
 
@@ -208,7 +208,9 @@ type ReplicationTunnelCredentials = (
     PrivateKeyDer<'static>,
 );
 
-fn parts(issued: &IssuedCertificate) -> Result<ReplicationTunnelCredentials, RelayTlsError> {
+fn parts(
+    issued: &IssuedCertificate,
+) -> Result<ReplicationTunnelCredentials, ReplicationTunnelTlsError> {
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(issued.root_pem.as_bytes()) {
         roots.add(root?)?;
@@ -222,7 +224,7 @@ fn parts(issued: &IssuedCertificate) -> Result<ReplicationTunnelCredentials, Rel
     ))
 }
 
-fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, RelayTlsError> {
+fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, ReplicationTunnelTlsError> {
     let (roots, chain, key) = parts(issued)?;
     let verifier =
         WebPkiClientVerifier::builder_with_provider(roots, quorate_tls::provider()).build()?;
@@ -233,7 +235,7 @@ fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, RelayTlsError> {
     Ok(Arc::new(config).into())
 }
 
-fn connector(issued: &IssuedCertificate) -> Result<TlsConnector, RelayTlsError> {
+fn connector(issued: &IssuedCertificate) -> Result<TlsConnector, ReplicationTunnelTlsError> {
     let (roots, chain, key) = parts(issued)?;
     let config = quorate_tls::client();
     Ok(Arc::new(

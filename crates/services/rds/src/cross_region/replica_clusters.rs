@@ -3,7 +3,7 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, RegionLinkError, StoredRecord, Txn, View};
-use quorate_neighbours::{NeighbourError, NeighbourRegion};
+use quorate_neighbours::{CrossRegionCallError, NeighbourRegion};
 
 use super::messages::{PolledSourceCluster, SourcePollRequest, VISIT_CLUSTER, arn_in};
 use super::poller::{CrossRegionPollError, CrossRegionPoller};
@@ -82,18 +82,12 @@ impl CrossRegionPoller {
                 replicates
                     .resource_id
                     .clone_from(&source.cluster.resource_id);
-                replicates.id = arn_in(
-                    region,
-                    &self.owner.account,
-                    format!("cluster:{}", source.name),
-                );
+                let resource = format!("cluster:{}", source.name);
+                replicates.id = arn_in(region, &self.owner.account, resource);
             }
             if matches!(next.contact, SourceRegionContact::Lost(_)) {
-                txn = self.add_cluster_event(
-                    txn,
-                    &replica.id,
-                    "Replication for the Read Replica resumed",
-                );
+                let resumed = "Replication for the Read Replica resumed";
+                txn = self.add_cluster_event(txn, &replica.id, resumed);
             }
             (next.source, next.contact) = (source.cluster, SourceRegionContact::Made);
         } else if record.global.is_some() {
@@ -178,7 +172,7 @@ impl CrossRegionPoller {
             .ask(VISIT_CLUSTER, &visit)
             .await
         {
-            Err(NeighbourError::Link(RegionLinkError::GivenUp(_))) => Ok(None),
+            Err(CrossRegionCallError::Link(RegionLinkError::GivenUp(_))) => Ok(None),
             source => Ok(source?),
         }
     }

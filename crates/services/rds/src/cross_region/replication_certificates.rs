@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use quorate_control::endpoint_name;
-use quorate_control::{Catalog, CatalogError, NodeRecord, RegionSecret, View};
+use quorate_control::{Catalog, CatalogError, NamedRegionSecret, NodeRecord, View};
 use quorate_postgres::REPLICATION_ROLE;
 use quorate_region::{EngineCertificateIssuer, IssuedCertificate, ReplicationCa};
 
@@ -37,7 +37,9 @@ impl EngineCertificateInputs {
     /// Creates the key of the region's replication CAs, if there is none.
     pub async fn begin(catalog: &Catalog) -> Result<(), CatalogError> {
         let fresh = ReplicationCa::make_key().expect("the system has random numbers");
-        RegionSecret::agree(catalog, SECRET, fresh).await.map(drop)
+        NamedRegionSecret::agree(catalog, SECRET, fresh)
+            .await
+            .map(drop)
     }
 
     /// Reads the inputs for the certificates of a DB instance or an Aurora cluster.
@@ -76,7 +78,7 @@ impl EngineCertificateInputs {
             resource_id: resource_id.to_owned(),
             replicas,
             key: view
-                .read::<RegionSecret>(SECRET)?
+                .read::<NamedRegionSecret>(SECRET)?
                 .map(|secret| secret.record.text),
             has_earlier_nodes: !view
                 .select(|node: &NodeRecord| !node.separates_replication)?

@@ -8,13 +8,13 @@ use serde_json::{Value, json};
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Catalog, CatalogError, CrossRegionCaller, StoredRecord, Txn, View};
 use quorate_kms::{KeyUseError, require_usable};
-use quorate_neighbours::{RegionBackupShares, offer, offer_tunnels};
+use quorate_neighbours::{LinkedRegionBackupAccess, offer, offer_tunnels};
 use quorate_region::EngineCertificateIssuer;
 use quorate_region::transport::RpcRouter;
 
 use super::messages::{
-    CrossRegionLookupRequest, FIND, LEAVE, PolledSourceCluster, PolledSourceInstance,
-    RemoteInstance, ReplicationTunnelTarget, SourcePollRequest, SourcePollResponse, VISIT,
+    CrossRegionLookupRequest, FIND, LEAVE, OpenReplicaTunnelRequest, PolledSourceCluster,
+    PolledSourceInstance, RemoteInstance, SourcePollRequest, SourcePollResponse, VISIT,
     VISIT_CLUSTER,
 };
 use super::replica_clusters::cluster_of;
@@ -157,7 +157,7 @@ async fn receive(
         snapshots.retain(|stored| {
             stored.record.automated && stored.record.status == SnapshotStatus::Available
         });
-        RegionBackupShares::of(catalog, &from)
+        LinkedRegionBackupAccess::of(catalog, &from)
             .open_folder(InstanceContinuousBackup::folder(&follower.source))
             .await?;
         chains.extend(
@@ -300,7 +300,7 @@ fn global_primary(
 fn primary_of(
     view: &View,
     from: &RegionName,
-    upstream: &ReplicationTunnelTarget,
+    upstream: &OpenReplicaTunnelRequest,
 ) -> Result<Option<(SocketAddr, EngineProgram, EngineCertificateInputs)>, CatalogError> {
     let Some(follower) = view.read::<RemoteFollowerRegistration>(
         &RemoteFollowerRegistration::id(from, &upstream.replica),

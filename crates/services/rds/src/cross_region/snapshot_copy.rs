@@ -10,7 +10,7 @@ use quorate_backup::PackedSnapshotManifest;
 use quorate_base::{Arn, RegionName, UnixMillis};
 use quorate_cipher::ScratchFile;
 use quorate_control::{Record, Txn};
-use quorate_neighbours::{NeighbourError, NeighbourRegion};
+use quorate_neighbours::{CrossRegionCallError, NeighbourRegion};
 
 use super::messages::{CrossRegionLookupRequest, FIND, arn_in, for_this_region};
 use super::poller::{CrossRegionPollError, CrossRegionPoller};
@@ -164,7 +164,7 @@ impl CrossRegionPoller {
             return Ok(());
         };
         let mut copied = self.copy_objects(source, object, reader).await;
-        if let Err(CrossRegionPollError::Neighbour(NeighbourError::Failed(_))) = copied {
+        if let Err(CrossRegionPollError::Neighbour(CrossRegionCallError::Failed(_))) = copied {
             copied = self.ask_again::<S>(source).await.and(copied);
         }
         let (status, message, category) = match copied {
@@ -201,7 +201,9 @@ impl CrossRegionPoller {
             let found: Option<serde_json::Value> = NeighbourRegion::new(&self.links, &arn.region)
                 .ask(FIND, &S::WANTED(id.to_owned()))
                 .await?;
-            found.ok_or_else(|| NeighbourError::Lost(format!("the snapshot {id} was deleted")))?;
+            found.ok_or_else(|| {
+                CrossRegionCallError::Lost(format!("the snapshot {id} was deleted"))
+            })?;
         }
         Ok(())
     }

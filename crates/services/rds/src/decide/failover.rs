@@ -8,7 +8,7 @@
 use quorate_base::NodeId;
 
 use crate::model::{
-    CopyLifecycleState, DesiredInstanceState, InstanceTopology, QueuedInstanceOperation,
+    DesiredInstanceState, InstanceMemberLifecycle, InstanceTopology, QueuedInstanceOperation,
 };
 
 /// The inputs of the failover decision: one consistent snapshot of the catalog and of the nodes' sessions.
@@ -70,7 +70,7 @@ pub fn decide_failover(facts: &FailoverInputs<'_>) -> FailoverDecision {
         .map(|(node, _)| node.clone());
     let primary = topology.primary_member();
     let has_lost_its_data =
-        primary.is_some_and(|member| member.state == CopyLifecycleState::Failed);
+        primary.is_some_and(|member| member.state == InstanceMemberLifecycle::Failed);
     let reason = if topology.is_primary_behind() {
         Some("the primary's data is older than the standby's")
     } else if topology.primary_down && *primary_alive {
@@ -117,7 +117,7 @@ mod tests {
     fn topology(in_sync: bool, primary_down: bool) -> InstanceTopology {
         let member = InstanceMember {
             behind: None,
-            state: CopyLifecycleState::Running,
+            state: InstanceMemberLifecycle::Running,
             address: None,
             incarnation: 0,
             since: UnixMillis(0),
@@ -261,7 +261,7 @@ mod tests {
     #[test]
     fn a_primary_without_its_data_waits_for_its_standby() {
         let mut topology = topology(true, true);
-        topology.members.get_mut(&node('a')).unwrap().state = CopyLifecycleState::Failed;
+        topology.members.get_mut(&node('a')).unwrap().state = InstanceMemberLifecycle::Failed;
         for standby_alive in [false, true] {
             let decision = decide_failover(&FailoverInputs {
                 topology: &topology,

@@ -39,7 +39,7 @@ pub struct UpstreamPrimary {
 
 /// The state of a member's data on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum OnDiskDataState {
+pub enum MemberDataProvenance {
     /// The server has no data on disk, or only the remains of an interrupted copy.
     None,
     /// The data on disk is complete, but its incarnation number differs from the one that the catalog has for this server.
@@ -87,7 +87,7 @@ pub struct MemberStepInputs {
     /// The primary that a follower should replicate from; none while that primary does not serve.
     pub upstream: Option<UpstreamPrimary>,
     /// The state of the member's data on disk.
-    pub copy: OnDiskDataState,
+    pub copy: MemberDataProvenance,
     /// The state of the engine.
     pub engine: ObservedEngineState,
     /// Whether the engine exited unexpectedly since it was last started.
@@ -158,7 +158,7 @@ pub fn decide_member(facts: &MemberStepInputs) -> MemberStep {
 }
 
 fn decide_primary_step(facts: &MemberStepInputs) -> MemberStep {
-    if facts.behind && facts.copy != OnDiskDataState::None {
+    if facts.behind && facts.copy != MemberDataProvenance::None {
         return match facts.engine {
             ObservedEngineState::Down if facts.in_sync => {
                 MemberStep::Wait("its data is older than the standby's, which has to take over")
@@ -169,40 +169,42 @@ fn decide_primary_step(facts: &MemberStepInputs) -> MemberStep {
     }
     match (&facts.copy, facts.engine) {
         (_, ObservedEngineState::Follows) if facts.lease_held => MemberStep::Promote,
-        (OnDiskDataState::Led(lineage), ObservedEngineState::Leads) if *lineage == facts.own => {
+        (MemberDataProvenance::Led(lineage), ObservedEngineState::Leads)
+            if *lineage == facts.own =>
+        {
             MemberStep::Supervise
         }
         // The engine is still primary of an older epoch, although the catalog has failed over and back. Stop it: only followers are
         // rewound or recopied.
         (_, ObservedEngineState::Leads) => MemberStep::Stop,
-        (OnDiskDataState::Led(lineage), _)
+        (MemberDataProvenance::Led(lineage), _)
             if facts.primary_down && facts.failed && *lineage == facts.own =>
         {
             MemberStep::Found
         }
         (_, _) if facts.primary_down => MemberStep::Wait("the standby is about to be promoted"),
-        (OnDiskDataState::Led(lineage), ObservedEngineState::Down)
+        (MemberDataProvenance::Led(lineage), ObservedEngineState::Down)
             if facts.upgrades && *lineage == facts.own =>
         {
             MemberStep::Upgrade
         }
-        (OnDiskDataState::Led(lineage), ObservedEngineState::Down)
+        (MemberDataProvenance::Led(lineage), ObservedEngineState::Down)
             if facts.crashed && facts.in_sync && *lineage == facts.own =>
         {
             MemberStep::ReportDown
         }
         (_, _) if !facts.lease_held => MemberStep::Wait("the node does not hold its lease"),
-        (OnDiskDataState::None | OnDiskDataState::Outdated, _) if facts.ever_served => {
+        (MemberDataProvenance::None | MemberDataProvenance::Outdated, _) if facts.ever_served => {
             MemberStep::Lost("the primary's data is missing")
         }
-        (OnDiskDataState::None, _) => MemberStep::Initialize,
-        (OnDiskDataState::Outdated, _) => MemberStep::Remove,
-        (OnDiskDataState::Led(lineage), _) if *lineage == facts.own => MemberStep::StartLeader,
-        (OnDiskDataState::Led(_), _) if facts.resumes => MemberStep::Resume,
-        (OnDiskDataState::Led(_), _) => {
+        (MemberDataProvenance::None, _) => MemberStep::Initialize,
+        (MemberDataProvenance::Outdated, _) => MemberStep::Remove,
+        (MemberDataProvenance::Led(lineage), _) if *lineage == facts.own => MemberStep::StartLeader,
+        (MemberDataProvenance::Led(_), _) if facts.resumes => MemberStep::Resume,
+        (MemberDataProvenance::Led(_), _) => {
             MemberStep::Lost("the primary's data is from an older epoch")
         }
-        (OnDiskDataState::Followed(_), _) => MemberStep::StartFollower(None),
+        (MemberDataProvenance::Followed(_), _) => MemberStep::StartFollower(None),
     }
 }
 
@@ -224,7 +226,7 @@ fn decide_follower(facts: &MemberStepInputs) -> MemberStep {
         return MemberStep::Rebuild;
     }
     match (&facts.copy, facts.engine) {
-        (OnDiskDataState::Followed(lineage), engine) if *lineage == upstream.lineage => {
+        (MemberDataProvenance::Followed(lineage), engine) if *lineage == upstream.lineage => {
             match engine {
                 ObservedEngineState::Down => MemberStep::StartFollower(Some(upstream.clone())),
                 ObservedEngineState::Follows => MemberStep::Supervise,
@@ -233,14 +235,18 @@ fn decide_follower(facts: &MemberStepInputs) -> MemberStep {
         }
         (_, ObservedEngineState::Leads) => MemberStep::Stop,
         // The data is missing, or belongs to an earlier incarnation of the member, so the engine must not keep running on it.
-        (OnDiskDataState::None | OnDiskDataState::Outdated, ObservedEngineState::Follows) => {
-            MemberStep::Stop
+        (
+            MemberDataProvenance::None | MemberDataProvenance::Outdated,
+            ObservedEngineState::Follows,
+        ) => MemberStep::Stop,
+        (
+            MemberDataProvenance::None | MemberDataProvenance::Outdated,
+            ObservedEngineState::Down,
+        ) => MemberStep::Copy(upstream.clone()),
+        (MemberDataProvenance::Followed(_), _) if facts.is_replica => {
+            MemberStep::Turn(upstream.clone())
         }
-        (OnDiskDataState::None | OnDiskDataState::Outdated, ObservedEngineState::Down) => {
-            MemberStep::Copy(upstream.clone())
-        }
-        (OnDiskDataState::Followed(_), _) if facts.is_replica => MemberStep::Turn(upstream.clone()),
-        (OnDiskDataState::Led(_) | OnDiskDataState::Followed(_), _) => {
+        (MemberDataProvenance::Led(_) | MemberDataProvenance::Followed(_), _) => {
             MemberStep::Realign(upstream.clone())
         }
     }

@@ -29,7 +29,7 @@ fn primary() -> MemberStepInputs {
         behind: false,
         resumes: false,
         upstream: None,
-        copy: OnDiskDataState::Led(lineage(8)),
+        copy: MemberDataProvenance::Led(lineage(8)),
         engine: ObservedEngineState::Down,
         crashed: false,
         upgrades: false,
@@ -41,7 +41,7 @@ fn follower() -> MemberStepInputs {
     MemberStepInputs {
         leads: false,
         upstream: Some(upstream(8)),
-        copy: OnDiskDataState::Followed(lineage(8)),
+        copy: MemberDataProvenance::Followed(lineage(8)),
         ..primary()
     }
 }
@@ -50,7 +50,7 @@ fn follower() -> MemberStepInputs {
 fn a_new_instance_is_initialized_once() {
     let new = MemberStepInputs {
         ever_served: false,
-        copy: OnDiskDataState::None,
+        copy: MemberDataProvenance::None,
         ..primary()
     };
     assert_eq!(decide_member(&new), MemberStep::Initialize);
@@ -81,9 +81,9 @@ fn a_new_instance_is_initialized_once() {
 #[test]
 fn nothing_leads_without_a_lease() {
     for copy in [
-        OnDiskDataState::None,
-        OnDiskDataState::Led(lineage(8)),
-        OnDiskDataState::Followed(lineage(7)),
+        MemberDataProvenance::None,
+        MemberDataProvenance::Led(lineage(8)),
+        MemberDataProvenance::Followed(lineage(7)),
     ] {
         for ever_served in [false, true] {
             let facts = MemberStepInputs {
@@ -152,7 +152,7 @@ fn a_crashed_engine_is_reported_when_the_standby_can_take_over_and_restarted_whe
 #[test]
 fn a_promoted_follower_is_promoted_running_or_not() {
     let facts = MemberStepInputs {
-        copy: OnDiskDataState::Followed(lineage(7)),
+        copy: MemberDataProvenance::Followed(lineage(7)),
         ..primary()
     };
     assert_eq!(decide_member(&facts), MemberStep::StartFollower(None));
@@ -166,14 +166,14 @@ fn a_promoted_follower_is_promoted_running_or_not() {
 #[test]
 fn a_demoted_leader_stops_then_realigns_then_follows() {
     let mut facts = MemberStepInputs {
-        copy: OnDiskDataState::Led(lineage(7)),
+        copy: MemberDataProvenance::Led(lineage(7)),
         engine: ObservedEngineState::Leads,
         ..follower()
     };
     assert_eq!(decide_member(&facts), MemberStep::Stop);
     facts.engine = ObservedEngineState::Down;
     assert_eq!(decide_member(&facts), MemberStep::Realign(upstream(8)));
-    facts.copy = OnDiskDataState::Followed(lineage(8));
+    facts.copy = MemberDataProvenance::Followed(lineage(8));
     assert_eq!(
         decide_member(&facts),
         MemberStep::StartFollower(Some(upstream(8)))
@@ -186,7 +186,7 @@ fn a_demoted_leader_stops_then_realigns_then_follows() {
 fn a_demoted_leader_stops_also_while_nobody_serves_yet() {
     let facts = MemberStepInputs {
         upstream: None,
-        copy: OnDiskDataState::Led(lineage(7)),
+        copy: MemberDataProvenance::Led(lineage(7)),
         engine: ObservedEngineState::Leads,
         ..follower()
     };
@@ -197,7 +197,7 @@ fn a_demoted_leader_stops_also_while_nobody_serves_yet() {
 fn a_follower_of_an_older_lineage_realigns() {
     for engine in [ObservedEngineState::Down, ObservedEngineState::Follows] {
         let facts = MemberStepInputs {
-            copy: OnDiskDataState::Followed(lineage(7)),
+            copy: MemberDataProvenance::Followed(lineage(7)),
             engine,
             ..follower()
         };
@@ -209,7 +209,7 @@ fn a_follower_of_an_older_lineage_realigns() {
 fn a_copy_that_led_never_starts_as_follower_without_realigning() {
     for epoch in 1..9 {
         let facts = MemberStepInputs {
-            copy: OnDiskDataState::Led(lineage(epoch)),
+            copy: MemberDataProvenance::Led(lineage(epoch)),
             ..follower()
         };
         assert_eq!(
@@ -245,7 +245,7 @@ fn a_replica_turns_to_its_sources_new_primary_with_the_copy_that_it_has() {
     for engine in [ObservedEngineState::Down, ObservedEngineState::Follows] {
         let facts = MemberStepInputs {
             is_replica: true,
-            copy: OnDiskDataState::Followed(lineage(7)),
+            copy: MemberDataProvenance::Followed(lineage(7)),
             engine,
             ..follower()
         };
@@ -256,11 +256,11 @@ fn a_replica_turns_to_its_sources_new_primary_with_the_copy_that_it_has() {
 #[test]
 fn a_followers_copy_is_removed_only_with_its_instance() {
     let copies = [
-        OnDiskDataState::None,
-        OnDiskDataState::Outdated,
-        OnDiskDataState::Led(lineage(7)),
-        OnDiskDataState::Followed(lineage(7)),
-        OnDiskDataState::Followed(lineage(8)),
+        MemberDataProvenance::None,
+        MemberDataProvenance::Outdated,
+        MemberDataProvenance::Led(lineage(7)),
+        MemberDataProvenance::Followed(lineage(7)),
+        MemberDataProvenance::Followed(lineage(8)),
     ];
     for copy in copies {
         for engine in [
@@ -285,8 +285,8 @@ fn a_followers_copy_is_removed_only_with_its_instance() {
 #[test]
 fn a_copy_that_is_behind_neither_leads_nor_is_rewound() {
     for copy in [
-        OnDiskDataState::Led(lineage(8)),
-        OnDiskDataState::Followed(lineage(7)),
+        MemberDataProvenance::Led(lineage(8)),
+        MemberDataProvenance::Followed(lineage(7)),
     ] {
         let step = |facts| {
             decide_member(&MemberStepInputs {

@@ -5,18 +5,18 @@
 
 pub mod apply_backlog;
 pub mod backup;
+pub mod cluster_async_standby;
 pub mod failover;
 pub mod follower_recopy;
 pub mod hang_detection;
 pub(crate) mod kms_key_lock;
-pub mod lost_commit_detection;
+pub mod log_completeness_check;
 pub mod low_disk_thresholds;
 pub mod major_upgrade;
 pub mod member;
 pub mod minor_upgrade_target;
 pub mod placement;
 pub mod rolling_restart;
-pub mod second_standby;
 pub mod status_transitions;
 pub mod storage;
 pub mod sync_replication;

@@ -1,7 +1,7 @@
 //! Status transitions of instances, and their events.
 
 use crate::model::{
-    CopyLifecycleState, DesiredInstanceState, EventCategory, Instance, InstanceStatus,
+    DesiredInstanceState, EventCategory, Instance, InstanceMemberLifecycle, InstanceStatus,
 };
 
 /// The inputs for deciding an instance's status, besides its record.
@@ -86,10 +86,10 @@ pub fn decide_status(
         || instance.source.is_some();
     let settled = is_complete(instance) && instance.order.is_none() && instance.upgrade.is_none();
     let primary = topology.primary_member().map(|member| member.state);
-    let primary_failed = primary == Some(CopyLifecycleState::Failed);
+    let primary_failed = primary == Some(InstanceMemberLifecycle::Failed);
     // Check the primary's state too: a restarted instance still counts as serving from before its stop, though its engine may not
     // run yet.
-    let is_up = topology.is_serving() && primary == Some(CopyLifecycleState::Running);
+    let is_up = topology.is_serving() && primary == Some(InstanceMemberLifecycle::Running);
     match instance.status {
         _ if instance.desired == DesiredInstanceState::Deleted => None,
         InstanceStatus::Creating if settled => moved(

@@ -13,7 +13,7 @@ pub const CAUGHT_UP_MS: u64 = 2_000;
 
 /// The primary's agent's observations of synchronous replication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SyncReplicationInputs {
+pub struct ObservedSyncReplicationState {
     /// The catalog's in-sync flag, as the agent last read it.
     pub in_sync: bool,
     /// Whether an in-sync declaration was sent to the catalog, whatever the reply, and has not been withdrawn since.
@@ -30,7 +30,7 @@ pub struct SyncReplicationInputs {
 
 /// The next step of the primary's agent in managing synchronous replication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SyncReplicationStep {
+pub enum PrimaryAgentSyncStep {
     /// Leave synchronous replication as it is.
     Keep,
     /// Enable synchronous replication, and verify that every commit waits for the standby (the sync barrier).
@@ -45,8 +45,8 @@ pub enum SyncReplicationStep {
 
 /// Decides the next step of the primary's agent in enabling or disabling synchronous replication.
 #[must_use]
-pub fn decide_sync(facts: SyncReplicationInputs) -> SyncReplicationStep {
-    let SyncReplicationInputs {
+pub fn decide_sync(facts: ObservedSyncReplicationState) -> PrimaryAgentSyncStep {
+    let ObservedSyncReplicationState {
         in_sync,
         declared,
         waits,
@@ -57,14 +57,14 @@ pub fn decide_sync(facts: SyncReplicationInputs) -> SyncReplicationStep {
     match (in_sync, waits) {
         // The catalog says in sync, but the engine does not wait for its standby. That happens only after a restart, before it
         // serves.
-        (true, false) => SyncReplicationStep::StartWaiting,
-        (true, true) if !wanted || lost => SyncReplicationStep::DeclareNotInSync,
-        (true, true) => SyncReplicationStep::Keep,
-        (false, true) if wanted && !lost => SyncReplicationStep::DeclareInSync,
-        (false, true) if declared => SyncReplicationStep::DeclareNotInSync,
-        (false, true) => SyncReplicationStep::StopWaiting,
-        (false, false) if wanted && caught_up && !lost => SyncReplicationStep::StartWaiting,
-        (false, false) => SyncReplicationStep::Keep,
+        (true, false) => PrimaryAgentSyncStep::StartWaiting,
+        (true, true) if !wanted || lost => PrimaryAgentSyncStep::DeclareNotInSync,
+        (true, true) => PrimaryAgentSyncStep::Keep,
+        (false, true) if wanted && !lost => PrimaryAgentSyncStep::DeclareInSync,
+        (false, true) if declared => PrimaryAgentSyncStep::DeclareNotInSync,
+        (false, true) => PrimaryAgentSyncStep::StopWaiting,
+        (false, false) if wanted && caught_up && !lost => PrimaryAgentSyncStep::StartWaiting,
+        (false, false) => PrimaryAgentSyncStep::Keep,
     }
 }
 
@@ -72,9 +72,9 @@ pub fn decide_sync(facts: SyncReplicationInputs) -> SyncReplicationStep {
 mod tests {
     use super::*;
 
-    fn facts(bits: u8) -> SyncReplicationInputs {
+    fn facts(bits: u8) -> ObservedSyncReplicationState {
         let bit = |n: u8| bits & (1 << n) != 0;
-        SyncReplicationInputs {
+        ObservedSyncReplicationState {
             in_sync: bit(0),
             waits: bit(1),
             wanted: bit(2),
@@ -88,7 +88,7 @@ mod tests {
     fn postgresql_goes_on_alone_only_when_the_catalog_has_said_so() {
         for bits in 0..64 {
             let facts = facts(bits);
-            if decide_sync(facts) == SyncReplicationStep::StopWaiting {
+            if decide_sync(facts) == PrimaryAgentSyncStep::StopWaiting {
                 assert!(!facts.in_sync && !facts.declared, "{facts:?}");
             }
         }
@@ -98,7 +98,7 @@ mod tests {
     fn in_sync_is_declared_only_while_postgresql_waits() {
         for bits in 0..64 {
             let facts = facts(bits);
-            if decide_sync(facts) == SyncReplicationStep::DeclareInSync {
+            if decide_sync(facts) == PrimaryAgentSyncStep::DeclareInSync {
                 assert!(facts.waits, "{facts:?}");
             }
         }
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn a_lost_standby_is_given_up_in_two_steps() {
-        let mut facts = SyncReplicationInputs {
+        let mut facts = ObservedSyncReplicationState {
             in_sync: true,
             declared: true,
             waits: true,
@@ -114,17 +114,17 @@ mod tests {
             caught_up: false,
             lost: true,
         };
-        assert_eq!(decide_sync(facts), SyncReplicationStep::DeclareNotInSync);
+        assert_eq!(decide_sync(facts), PrimaryAgentSyncStep::DeclareNotInSync);
         facts.in_sync = false;
         facts.declared = false;
-        assert_eq!(decide_sync(facts), SyncReplicationStep::StopWaiting);
+        assert_eq!(decide_sync(facts), PrimaryAgentSyncStep::StopWaiting);
         facts.waits = false;
-        assert_eq!(decide_sync(facts), SyncReplicationStep::Keep);
+        assert_eq!(decide_sync(facts), PrimaryAgentSyncStep::Keep);
     }
 
     #[test]
     fn a_declaration_that_was_not_answered_is_denied_before_going_on_alone() {
-        let mut facts = SyncReplicationInputs {
+        let mut facts = ObservedSyncReplicationState {
             in_sync: false,
             declared: true,
             waits: true,
@@ -132,16 +132,16 @@ mod tests {
             caught_up: true,
             lost: false,
         };
-        assert_eq!(decide_sync(facts), SyncReplicationStep::DeclareInSync);
+        assert_eq!(decide_sync(facts), PrimaryAgentSyncStep::DeclareInSync);
         facts.lost = true;
-        assert_eq!(decide_sync(facts), SyncReplicationStep::DeclareNotInSync);
+        assert_eq!(decide_sync(facts), PrimaryAgentSyncStep::DeclareNotInSync);
         facts.declared = false;
-        assert_eq!(decide_sync(facts), SyncReplicationStep::StopWaiting);
+        assert_eq!(decide_sync(facts), PrimaryAgentSyncStep::StopWaiting);
     }
 
     #[test]
     fn a_standby_that_caught_up_is_taken_in_in_two_steps() {
-        let mut facts = SyncReplicationInputs {
+        let mut facts = ObservedSyncReplicationState {
             in_sync: false,
             declared: false,
             waits: false,
@@ -149,10 +149,10 @@ mod tests {
             caught_up: true,
             lost: false,
         };
-        assert_eq!(decide_sync(facts), SyncReplicationStep::StartWaiting);
+        assert_eq!(decide_sync(facts), PrimaryAgentSyncStep::StartWaiting);
         facts.waits = true;
-        assert_eq!(decide_sync(facts), SyncReplicationStep::DeclareInSync);
+        assert_eq!(decide_sync(facts), PrimaryAgentSyncStep::DeclareInSync);
         facts.in_sync = true;
-        assert_eq!(decide_sync(facts), SyncReplicationStep::Keep);
+        assert_eq!(decide_sync(facts), PrimaryAgentSyncStep::Keep);
     }
 }

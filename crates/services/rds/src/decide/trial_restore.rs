@@ -15,7 +15,7 @@ const WAIT_MAX_MS: u64 = 600_000;
 
 /// The next step towards a trial restore that is due.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TrialRestoreStartAction {
+pub enum TrialRestoreNextStep {
     /// Ask the primary for new checksums of its data, to compare the trial restore with. This replaces any earlier request.
     Order(TrialRestoreChecksumRequest),
     /// Start the trial restore, from this snapshot and log.
@@ -31,9 +31,9 @@ pub fn decide_trial(
     choose: impl Fn(Option<UnixMillis>) -> Result<InstanceRestoreSource, UnrestorableReason>,
     every_ms: u64,
     now: UnixMillis,
-) -> Option<TrialRestoreStartAction> {
+) -> Option<TrialRestoreNextStep> {
     let latest = choose(None).ok()?;
-    let anew = TrialRestoreStartAction::Order(TrialRestoreChecksumRequest {
+    let anew = TrialRestoreNextStep::Order(TrialRestoreChecksumRequest {
         asked_at: now,
         within_ms: READ_MAX_MS.min(every_ms / 4),
         outcome: None,
@@ -44,7 +44,7 @@ pub fn decide_trial(
     let is_late = now.millis_since(order.asked_at) > WAIT_MAX_MS;
     let give_up = |why: &str| {
         is_late.then(|| {
-            TrialRestoreStartAction::Order(TrialRestoreChecksumRequest {
+            TrialRestoreNextStep::Order(TrialRestoreChecksumRequest {
                 outcome: Some(ReferenceChecksumOutcome::Failed(why.to_owned())),
                 ..order.clone()
             })
@@ -52,11 +52,11 @@ pub fn decide_trial(
     };
     match &order.outcome {
         None => give_up("the primary took none"),
-        Some(ReferenceChecksumOutcome::Failed(_)) => Some(TrialRestoreStartAction::Begin(latest)),
+        Some(ReferenceChecksumOutcome::Failed(_)) => Some(TrialRestoreNextStep::Begin(latest)),
         Some(ReferenceChecksumOutcome::Taken(taken)) if taken.epoch != epoch => Some(anew),
         Some(ReferenceChecksumOutcome::Taken(taken)) => match choose(Some(taken.ended)) {
             Ok(restore) if restore.object.complete_at < Some(taken.began) => {
-                Some(TrialRestoreStartAction::Begin(restore))
+                Some(TrialRestoreNextStep::Begin(restore))
             }
             Err(UnrestorableReason::TooLate(_)) => {
                 give_up("the log of their point in time was not archived")
@@ -129,11 +129,11 @@ mod tests {
             };
             let step = match decide_trial(Some(&order), Epoch(2), choose, 8, UnixMillis(now)) {
                 None => String::from("wait"),
-                Some(TrialRestoreStartAction::Order(next)) if next.outcome.is_none() => {
+                Some(TrialRestoreNextStep::Order(next)) if next.outcome.is_none() => {
                     String::from("order")
                 }
-                Some(TrialRestoreStartAction::Order(_)) => String::from("give up"),
-                Some(TrialRestoreStartAction::Begin(restore)) => {
+                Some(TrialRestoreNextStep::Order(_)) => String::from("give up"),
+                Some(TrialRestoreNextStep::Begin(restore)) => {
                     format!("restore to {:?}", restore.log.unwrap().to.map(|to| to.0))
                 }
             };

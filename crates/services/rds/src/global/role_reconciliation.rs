@@ -5,7 +5,7 @@ use quorate_control::{CatalogError, StoredRecord, Txn, View};
 
 use super::{GlobalCluster, GlobalPrimaryChange};
 use crate::clusters::model::{
-    Cluster, ClusterStatus, CrossRegionClusterSource, ReplicaClusterSource, WriterDemotion,
+    Cluster, ClusterStatus, CrossRegionClusterSource, GlobalPrimaryDemotion, ReplicaClusterSource,
 };
 use crate::clusters::record_changes::{self, without_seed};
 use crate::events::{RegionAccount, cluster_event};
@@ -74,7 +74,7 @@ pub(super) fn decide_role(global: &GlobalCluster, here: &RegionName, cluster: &C
         .map(|it| it.gateways.clone())
         .unwrap_or_default();
     own.demotion = (hands_over || own.history != global.history)
-        .then(|| own.demotion.take().unwrap_or(WriterDemotion::Due));
+        .then(|| own.demotion.take().unwrap_or(GlobalPrimaryDemotion::Due));
     own.is_streaming &= has_primary && !is_home && own.demotion.is_none();
     own.rebuild
         .take_if(|it| it.history != global.history || it.source != global.home);

@@ -11,7 +11,7 @@ use super::controller::decide_cancellation;
 use super::role_reconciliation::decide_role;
 use super::*;
 use crate::clusters::fixture;
-use crate::clusters::model::{Cluster, GlobalMembership, WriteHistoryId, WriterDemotion};
+use crate::clusters::model::{Cluster, GlobalMembership, GlobalPrimaryDemotion, WriteHistoryId};
 use crate::clusters::record_changes::endpoints;
 
 const DEADLINE: UnixMillis = UnixMillis(1_000);
@@ -102,7 +102,7 @@ impl SimulatedGlobalClusterRegion {
         self.cluster.replicates.take_if(|source| source.promoted);
         let own = self.cluster.global.as_mut().unwrap();
         if let Some(demotion) = &mut own.demotion {
-            *demotion = WriterDemotion::At(CutoverLogPosition::default());
+            *demotion = GlobalPrimaryDemotion::At(CutoverLogPosition::default());
         }
         // Simulate a secondary's rebuild, after which its volume shares the primary's history of writes.
         own.history = self.global.history.clone();
@@ -123,7 +123,7 @@ impl SimulatedGlobalClusterRegion {
             }),
             Some(GlobalPrimaryChange::Demoting { to, .. })
                 if to == *ready
-                    && matches!(self.cluster.demotion(), Some(WriterDemotion::At(_))) =>
+                    && matches!(self.cluster.demotion(), Some(GlobalPrimaryDemotion::At(_))) =>
             {
                 self.edit(|it| it.hand_over(&to))
             }

@@ -7,7 +7,8 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::DiskRollback;
 
 use super::{
-    CopyLifecycleState, Instance, InstanceTopology, LostCommitsEvidence, QueuedInstanceOperation,
+    CopyDataLossEvidence, Instance, InstanceMemberLifecycle, InstanceTopology,
+    QueuedInstanceOperation,
 };
 
 impl InstanceTopology {
@@ -33,18 +34,18 @@ impl InstanceTopology {
             return;
         };
         match member.behind {
-            Some(LostCommitsEvidence::Disk(needed)) if rollback.found.covers(needed) => {
+            Some(CopyDataLossEvidence::Disk(needed)) if rollback.found.covers(needed) => {
                 member.behind = None
             }
-            None if self.serving.is_some() && member.state != CopyLifecycleState::Placed => {
-                self.fall_behind(node, LostCommitsEvidence::Disk(rollback.expected));
+            None if self.serving.is_some() && member.state != InstanceMemberLifecycle::Placed => {
+                self.fall_behind(node, CopyDataLossEvidence::Disk(rollback.expected));
             }
             _ => {}
         }
     }
 
     /// Marks a node's data as possibly lacking acknowledged commits.
-    pub fn fall_behind(&mut self, node: &NodeId, evidence: LostCommitsEvidence) {
+    pub fn fall_behind(&mut self, node: &NodeId, evidence: CopyDataLossEvidence) {
         if self.is_promotable(node) {
             self.in_sync = false;
         }
@@ -78,9 +79,9 @@ impl InstanceTopology {
         self.in_sync = false;
         self.primary_down = false;
         self.failover = None;
-        self.set_state(node, CopyLifecycleState::Building, now);
+        self.set_state(node, InstanceMemberLifecycle::Building, now);
         for (other, member) in &mut self.members {
-            member.behind = (other != node).then_some(LostCommitsEvidence::Log);
+            member.behind = (other != node).then_some(CopyDataLossEvidence::Log);
         }
     }
 }
@@ -117,7 +118,7 @@ mod tests {
         };
         for zone in ['a', 'b'] {
             topology.place(&node(zone), NOW);
-            topology.set_state(&node(zone), CopyLifecycleState::Running, NOW);
+            topology.set_state(&node(zone), InstanceMemberLifecycle::Running, NOW);
         }
         topology.serve(&node('a'), Epoch::FIRST);
         topology

@@ -43,7 +43,7 @@ pub struct InstanceContinuousBackup {
     pub going: BTreeSet<String>,
     /// The deleted instance, where its backups are retained for the rest of their period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retained: Option<RetainedBackupSource>,
+    pub retained: Option<DeletedInstanceWithBackups>,
     /// The current or last trial restore, which verifies the backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<TrialRestore>,
@@ -72,7 +72,7 @@ pub struct SuspectLogFinding {
 
 /// A deleted DB instance whose automated backups are retained.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RetainedBackupSource {
+pub struct DeletedInstanceWithBackups {
     /// The deleted instance's identifier.
     pub instance: String,
     /// When the deleted instance was created.
@@ -207,7 +207,7 @@ pub struct LogToReplay {
 
 #[cfg(test)]
 mod tests {
-    use quorate_engines::{TimelineId, TimelineWalPosition, WalPosition};
+    use quorate_engines::{ArchivedWalPosition, TimelineId, WalPosition};
 
     use super::*;
 
@@ -230,7 +230,7 @@ mod tests {
     }
 
     fn place(position: u64) -> ArchivedLogPosition {
-        ArchivedLogPosition::Postgres(TimelineWalPosition {
+        ArchivedLogPosition::Postgres(ArchivedWalPosition {
             timeline: TimelineId(1),
             position: WalPosition(position),
         })

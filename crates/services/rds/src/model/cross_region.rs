@@ -9,7 +9,7 @@ use crate::model::Instance;
 
 /// Why a region replicates from an instance in another region.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CrossRegionReplicationPurpose {
+pub enum ReplicaOrBackupReplication {
     /// The region replicates from the instance to run a read replica of it.
     Replica,
     /// The region replicates the instance's automated backups, and retains them for this many days.
@@ -40,7 +40,7 @@ pub struct CrossRegionInstanceSource {
     /// The source's record, as of the last poll of its region.
     pub source: Instance,
     /// Whether the source is replicated for a read replica or for its backups.
-    pub purpose: CrossRegionReplicationPurpose,
+    pub purpose: ReplicaOrBackupReplication,
     /// The outcome of the last polls of the source's region.
     pub contact: SourceRegionContact,
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Record, TimestampedEvent};
+use quorate_control::{ExpiringEventRecord, Record};
 
 /// One RDS event, as `DescribeEvents` returns it. Its catalog id is `{millis:013}-{random}`, so that ids sort by time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,7 +73,7 @@ impl Record for Event {
     const VERSION: u32 = 1;
 }
 
-impl TimestampedEvent for Event {
+impl ExpiringEventRecord for Event {
     fn at(&self) -> UnixMillis {
         self.at
     }

@@ -10,8 +10,9 @@ use quorate_control::{EndpointAddress, Record};
 
 use super::ClientAccessLevel;
 use crate::model::{
-    CopyLifecycleState, InstanceRestoreSource, InstanceSettings, InstanceStatus, InstanceTopology,
-    KmsKeyLock, MajorUpgrade, MultiAzClusterState, PasswordVerifier, StorageLimitState, Tag,
+    InstanceMemberLifecycle, InstanceRestoreSource, InstanceSettings, InstanceStatus,
+    InstanceTopology, KmsKeyLock, MajorUpgrade, MultiAzClusterState, PasswordVerifier,
+    StorageLimitState, Tag,
 };
 use crate::offerings::EngineProgram;
 
@@ -237,7 +238,7 @@ impl Instance {
     #[must_use]
     pub fn has_failed_primary(&self) -> bool {
         let primary = self.topology.primary_member();
-        primary.is_some_and(|member| member.state == CopyLifecycleState::Failed)
+        primary.is_some_and(|member| member.state == InstanceMemberLifecycle::Failed)
     }
 
     /// Whether a change waits for a standby. That may never be built, so the user can still take a snapshot or turn Multi-AZ off.

@@ -2,7 +2,7 @@
 //!
 //! This module owns the record types and their versions. It must not know how records are read, written or acted on.
 
-mod archive_health;
+mod archive_reachability;
 mod commit_loss_transitions;
 mod continuous_backup;
 mod cross_region;
@@ -29,14 +29,14 @@ mod topology;
 mod topology_transitions;
 mod trial_restore;
 
-pub use archive_health::ArchiveHealthReport;
-pub(crate) use archive_health::ArchiveOutageNoticeRecord;
+pub(crate) use archive_reachability::ArchiveOutageNoticeRecord;
+pub use archive_reachability::NodeArchiveAccessReport;
 pub use continuous_backup::{
-    ArchivedLogOffset, InstanceContinuousBackup, LogArchiverId, LogToReplay, RetainedBackupSource,
-    SuspectLogFinding,
+    ArchivedLogOffset, DeletedInstanceWithBackups, InstanceContinuousBackup, LogArchiverId,
+    LogToReplay, SuspectLogFinding,
 };
 pub use cross_region::{
-    CrossRegionInstanceSource, CrossRegionReplicationPurpose, RemoteFollowerRegistration,
+    CrossRegionInstanceSource, RemoteFollowerRegistration, ReplicaOrBackupReplication,
     SourceRegionContact,
 };
 pub use event::{Event, EventCategory, RdsEventSourceType};
@@ -70,8 +70,8 @@ pub use stored_options::{
 pub use subnet_group::SubnetGroup;
 pub use switchover_access::ClientAccessLevel;
 pub use topology::{
-    CopyLifecycleState, Failover, InstanceMember, InstanceTopology, LostCommitsEvidence,
-    TopologyRole,
+    CopyDataLossEvidence, Failover, InstanceMember, InstanceMemberLifecycle, InstanceTopology,
+    PrimaryOrStandby,
 };
 pub use trial_restore::{
     PassedTrialRestore, ReferenceChecksumOutcome, ReferenceChecksums, TrialRestore,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use quorate_wire::request_parameters::UnmappedParameters;
+use quorate_wire::parameter_tables::UnmappedParameters;
 use quorate_wire::tags::Tag;
 
 /// The settings of a DB instance or cluster that are stored and echoed in responses. Tools such as Terraform then see them as

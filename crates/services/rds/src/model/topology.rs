@@ -63,7 +63,7 @@ fn is_none_yet(number: &u32) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceMember {
     /// The copy's lifecycle state.
-    pub state: CopyLifecycleState,
+    pub state: InstanceMemberLifecycle,
     /// Where its engine listens, chosen by its node.
     pub address: Option<SocketAddr>,
     /// The incarnation number of this member's data. The node discards data of another incarnation, and copies it afresh.
@@ -72,13 +72,13 @@ pub struct InstanceMember {
     pub since: UnixMillis,
     /// Set while the copy may lack commits that it had acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub behind: Option<LostCommitsEvidence>,
+    pub behind: Option<CopyDataLossEvidence>,
 }
 
 /// The evidence that a copy has lost commits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum LostCommitsEvidence {
+pub enum CopyDataLossEvidence {
     /// The node's disk was rolled back, as by restoring a disk image, to a state before this stamp was written to it.
     Disk(DiskRollbackCounter),
     /// The member's log ends before what it had acknowledged, or its files are damaged otherwise.
@@ -88,7 +88,7 @@ pub enum LostCommitsEvidence {
 /// The lifecycle state of a member's copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum CopyLifecycleState {
+pub enum InstanceMemberLifecycle {
     /// The member is assigned to a node, which has not created its data yet.
     Placed,
     /// The member's data is being copied, or rewound to follow a new primary.
@@ -103,7 +103,7 @@ pub enum CopyLifecycleState {
 
 /// A member's current role, derived from the topology.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TopologyRole {
+pub enum PrimaryOrStandby {
     /// The instance's primary.
     Primary,
     /// The member is a standby, which replicates from the primary of its own instance.
@@ -127,12 +127,12 @@ pub struct Failover {
 impl InstanceTopology {
     /// A node's role in this topology; none when it holds no member.
     #[must_use]
-    pub fn role_of(&self, node: &NodeId) -> Option<TopologyRole> {
+    pub fn role_of(&self, node: &NodeId) -> Option<PrimaryOrStandby> {
         self.members.get(node)?;
         Some(if self.primary.as_ref() == Some(node) {
-            TopologyRole::Primary
+            PrimaryOrStandby::Primary
         } else {
-            TopologyRole::Standby
+            PrimaryOrStandby::Standby
         })
     }
 

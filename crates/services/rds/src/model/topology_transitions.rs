@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, NodeId, UnixMillis};
 
 use crate::model::topology::{
-    CopyLifecycleState, Failover, InstanceMember, InstanceTopology, TopologyRole,
+    Failover, InstanceMember, InstanceMemberLifecycle, InstanceTopology, PrimaryOrStandby,
 };
 
 impl InstanceTopology {
@@ -15,7 +15,7 @@ impl InstanceTopology {
     pub fn place(&mut self, node: &NodeId, now: UnixMillis) {
         let member = InstanceMember {
             behind: None,
-            state: CopyLifecycleState::Placed,
+            state: InstanceMemberLifecycle::Placed,
             address: None,
             incarnation: self.next_incarnation(now),
             since: now,
@@ -53,7 +53,7 @@ impl InstanceTopology {
             is_planned: false,
         });
         if let Some(member) = from.and_then(|from| self.members.get_mut(&from)) {
-            member.state = CopyLifecycleState::Building;
+            member.state = InstanceMemberLifecycle::Building;
             member.since = now;
         }
     }
@@ -102,7 +102,7 @@ impl InstanceTopology {
         self.resumes = false;
         self.failover = None;
         if let Some(member) = self.members.get_mut(primary) {
-            member.state = CopyLifecycleState::Running;
+            member.state = InstanceMemberLifecycle::Running;
         }
         true
     }
@@ -142,7 +142,7 @@ impl InstanceTopology {
     pub fn begin_incarnation(&mut self, node: &NodeId, of: u32, now: UnixMillis) {
         let is_current = self.members.get(node).is_some_and(|m| m.incarnation == of);
         if !is_current
-            || self.role_of(node) != Some(TopologyRole::Standby)
+            || self.role_of(node) != Some(PrimaryOrStandby::Standby)
             || self.is_promotable(node)
         {
             return;
@@ -150,13 +150,13 @@ impl InstanceTopology {
         let incarnation = self.next_incarnation(now);
         if let Some(member) = self.members.get_mut(node) {
             member.incarnation = incarnation;
-            member.state = CopyLifecycleState::Building;
+            member.state = InstanceMemberLifecycle::Building;
             member.behind = None;
         }
     }
 
     /// Records a member's state.
-    pub fn set_state(&mut self, node: &NodeId, state: CopyLifecycleState, now: UnixMillis) {
+    pub fn set_state(&mut self, node: &NodeId, state: InstanceMemberLifecycle, now: UnixMillis) {
         if let Some(member) = self.members.get_mut(node).filter(|m| m.state != state) {
             member.state = state;
             member.since = now;
@@ -171,7 +171,7 @@ impl InstanceTopology {
     }
 
     fn is_led_by(&self, node: &NodeId, at: Epoch) -> bool {
-        self.epoch == at && self.role_of(node) == Some(TopologyRole::Primary)
+        self.epoch == at && self.role_of(node) == Some(PrimaryOrStandby::Primary)
     }
 }
 
@@ -227,17 +227,20 @@ mod tests {
         let a = node('a');
         let b = node('b');
         let mut topology = pair();
-        topology.set_state(&a, CopyLifecycleState::Running, NOW);
+        topology.set_state(&a, InstanceMemberLifecycle::Running, NOW);
         topology.declare_in_sync(&a, Epoch(3), (&b, 2));
         topology.report_down(&a, Epoch(3));
         topology.promote(&b, "test", NOW);
         assert_eq!((topology.epoch, topology.in_sync), (Epoch(4), false));
         assert!(!topology.primary_down, "that was the other one");
-        assert_eq!(topology.role_of(&a), Some(TopologyRole::Standby));
-        assert_eq!(topology.members[&a].state, CopyLifecycleState::Building);
+        assert_eq!(topology.role_of(&a), Some(PrimaryOrStandby::Standby));
+        assert_eq!(
+            topology.members[&a].state,
+            InstanceMemberLifecycle::Building
+        );
         assert!(!topology.serve(&a, Epoch(3)));
         assert!(topology.serve(&b, Epoch(4)));
-        assert_eq!(topology.members[&b].state, CopyLifecycleState::Running);
+        assert_eq!(topology.members[&b].state, InstanceMemberLifecycle::Running);
         assert_eq!(topology.failover, None);
         topology.become_followable(Epoch(4));
         assert!(topology.is_followable());
@@ -284,9 +287,12 @@ mod tests {
         let a = node('a');
         let b = node('b');
         let mut topology = pair();
-        topology.set_state(&b, CopyLifecycleState::Running, NOW);
+        topology.set_state(&b, InstanceMemberLifecycle::Running, NOW);
         topology.begin_incarnation(&b, 2, NOW);
-        assert_eq!(topology.members[&b].state, CopyLifecycleState::Building);
+        assert_eq!(
+            topology.members[&b].state,
+            InstanceMemberLifecycle::Building
+        );
         topology.begin_incarnation(&a, 1, NOW);
         assert_eq!(topology.members[&a].incarnation, 1);
     }

@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 
 use quorate_postgres::MODULE_MAJORS;
 
-use super::added_parameters::{ADDED, AddedParameter, OF_MYSQL};
 use super::parameter_rules::{self, ParameterRuleIndex, is_among};
+use super::supplemental_parameter_specs::{ADDED, AddedParameter, OF_MYSQL};
 use super::{
     AuditPluginSetting, EngineProgram, ParameterDefault, PasswordVerifier, audit_plugin,
     default_parameters,

@@ -2,7 +2,6 @@
 //!
 //! Pure tables and functions over them. Must not know records, nor any I/O.
 
-mod added_parameters;
 mod audit_plugin;
 mod default_parameters;
 mod engine;
@@ -11,13 +10,13 @@ mod instance_classes;
 mod parameter_formula;
 mod parameter_rules;
 mod parameter_spec;
-mod password_verifier;
+mod password_hashes;
 mod preload_libraries;
 mod substitution_notices;
+mod supplemental_parameter_specs;
 mod version_compatibility;
 mod version_substitution;
 
-pub use added_parameters::added_parameters;
 pub use audit_plugin::{AUDIT_OPTION, AuditPluginSetting, audit_settings};
 pub use default_parameters::{
     ParameterDefault, find_aurora_default, find_default, parameter_defaults,
@@ -36,9 +35,10 @@ pub use parameter_rules::postgres::{
 };
 pub use parameter_rules::{EngineParameterTreatment, is_aws_name, rule_of};
 pub use parameter_spec::{ParameterApplyTiming, ParameterSpec};
-pub use password_verifier::PasswordVerifier;
+pub use password_hashes::PasswordVerifier;
 pub use preload_libraries::{LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, PreloadLibrary};
 pub use substitution_notices::{lacks_modules, version_notice};
+pub use supplemental_parameter_specs::added_parameters;
 pub use version_compatibility::{
     is_major_upgrade, is_minor_upgrade, is_of_other_format, series_of, version_for, version_key,
 };

@@ -3,7 +3,7 @@
 use quorate_base::Epoch;
 use quorate_control::{CatalogError, StoredRecord, View};
 
-use super::drain::reader_id;
+use super::planned_change_drain::reader_id;
 use crate::clusters::model::Cluster;
 use crate::clusters::record_changes::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
 use crate::model::{

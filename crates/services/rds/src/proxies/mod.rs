@@ -3,13 +3,13 @@
 //! Must not know a wire protocol, or how connections are pooled.
 
 mod database;
-mod drain;
 mod gateway_report;
+mod planned_change_drain;
 mod proxy;
 
 pub use database::{ProxyTargetDatabase, ProxyTargetInstance};
-pub use drain::{PlannedFailoverOrReboot, ProxyDrainRequest, ProxyDrainStatus};
 pub use gateway_report::{GatewayProxyReport, ProxyTargetHealth};
+pub use planned_change_drain::{ProxyDrainCause, ProxyDrainRequest, ProxyDrainStatus};
 pub use proxy::{
     Proxy, ProxyAuth, ProxyEndpoint, ProxyEngineFamily, ProxyNetworkSettings, ProxyTargetGroup,
     is_proxy_endpoint,

@@ -1,7 +1,7 @@
 //! Lists the archived log of an instance or a cluster.
 
 use quorate_backup::{ArchivedLogRun, BaseBackup, LogChain, restorable};
-use quorate_control::{ArchivedResourceBackup, BackupObjects};
+use quorate_control::{ObjectsNeededForRestore, RestorableBackupSummary};
 
 use super::ANY_AGE_DAYS;
 
@@ -12,7 +12,7 @@ pub fn archived_log<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
     bases: &[BaseBackup<P>],
     encrypted: bool,
-) -> Vec<ArchivedResourceBackup> {
+) -> Vec<RestorableBackupSummary> {
     let row = |chain: &LogChain<P>| {
         let stretch = restorable(
             std::slice::from_ref(chain),
@@ -21,14 +21,14 @@ pub fn archived_log<P: Copy + Default + Ord>(
             chain.until,
         )
         .pop()?;
-        let objects = BackupObjects {
+        let objects = ObjectsNeededForRestore {
             names: chain.runs.iter().flat_map(ArchivedLogRun::names).collect(),
             manifest: None,
         };
-        Some(ArchivedResourceBackup {
+        Some(RestorableBackupSummary {
             name: None,
             earliest: stretch.earliest,
-            ..ArchivedResourceBackup::snapshot(id, resource, stretch.latest, objects, encrypted)
+            ..RestorableBackupSummary::snapshot(id, resource, stretch.latest, objects, encrypted)
         })
     };
     chains.iter().filter_map(row).collect()

@@ -1,6 +1,6 @@
 //! `ListSecrets`.
 
-use quorate_wire::framework::{ApiCallError, TokenPageRequest, by_position};
+use quorate_wire::framework::{ApiHandlerError, TokenPageRequest, by_position};
 use serde_json::{Value, json};
 
 use quorate_wire::in_process_client::{text, texts};
@@ -11,14 +11,14 @@ use crate::master_user_secret::MasterUserSecret;
 
 impl SecretsRequest<'_> {
     /// The request's pagination. Without `MaxResults` there is one page.
-    pub(super) fn pager(&self) -> Result<TokenPageRequest, ApiCallError> {
+    pub(super) fn pager(&self) -> Result<TokenPageRequest, ApiHandlerError> {
         TokenPageRequest::new(
             self.input.max_results.within(1..=100)?.unwrap_or(u64::MAX),
             &self.input.next_token,
         )
     }
 
-    pub(super) fn list(&self) -> Result<Value, ApiCallError> {
+    pub(super) fn list(&self) -> Result<Value, ApiHandlerError> {
         let secrets = self.catalog.view().list::<MasterUserSecret>()?;
         let entries = secrets
             .iter()
@@ -41,7 +41,7 @@ impl SecretsRequest<'_> {
                 Some("tag-value") => "Tags.Value",
                 Some("owning-service") => "OwningService",
                 _ => {
-                    return Err(ApiCallError::Invalid(
+                    return Err(ApiHandlerError::Invalid(
                         "Filter by name, description, tag-key, tag-value or owning-service.".into(),
                     ));
                 }
@@ -69,7 +69,7 @@ impl SecretsRequest<'_> {
         Ok(json!({ "SecretList": page, "NextToken": next }))
     }
 
-    fn sort(&self, entries: &mut [Value]) -> Result<(), ApiCallError> {
+    fn sort(&self, entries: &mut [Value]) -> Result<(), ApiHandlerError> {
         let order = self.input.sort_order.non_empty();
         let time = |entry: &Value, name: &str| entry[name].as_f64().map(f64::to_bits);
         match self.input.sort_by.non_empty() {
@@ -80,7 +80,7 @@ impl SecretsRequest<'_> {
             }
             Some("name") => entries.sort_by_key(|entry| text(entry, "Name")),
             Some(_) => {
-                return Err(ApiCallError::Invalid(
+                return Err(ApiHandlerError::Invalid(
                     "Sort by name, created-date or last-changed-date.".into(),
                 ));
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_wire::call_permissions::condition_keys;
-use quorate_wire::framework::{ApiCallError, TrackedParameter};
+use quorate_wire::framework::{ApiHandlerError, TrackedParameter};
 use quorate_wire::model::OperationEnum;
 use serde_json::{Value, json};
 
@@ -24,7 +24,7 @@ fn tags(list: Option<&Value>) -> BTreeMap<String, String> {
 impl SecretsRequest<'_> {
     /// The description of the secret that the call is authorized on. A secret that does not exist gets question marks for the
     /// random suffix of its ARN.
-    async fn authorized_entry(&self, operation: Op) -> Result<Value, ApiCallError> {
+    async fn authorized_entry(&self, operation: Op) -> Result<Value, ApiHandlerError> {
         let absent = |member: &TrackedParameter<String>| {
             let name = member.text().unwrap_or_default();
             json!({ "ARN": if name.starts_with("arn:") { name.to_owned() } else { self.arn(&format!("{name}-??????")) } })
@@ -37,7 +37,7 @@ impl SecretsRequest<'_> {
         }
         match self.secret().await {
             Ok(secret) => self.entry(&secret.id, &secret.record),
-            Err(ApiCallError::NotFound(_) | ApiCallError::Invalid(_)) => {
+            Err(ApiHandlerError::NotFound(_) | ApiHandlerError::Invalid(_)) => {
                 Ok(absent(&self.input.secret_id))
             }
             Err(why) => Err(why),
@@ -49,7 +49,7 @@ impl SecretsRequest<'_> {
         &self,
         operation: Op,
         entry: &Value,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         const WRITE: &[&str] = &["GenerateDataKey", "Decrypt"];
         let writes = [
             &self.input.kms_key_id,
@@ -98,7 +98,7 @@ impl SecretsRequest<'_> {
     pub(super) async fn needs(
         &self,
         operation: Op,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         let action = format!("secretsmanager:{}", operation.name());
         let input = self.input;
         if operation == Op::ListSecrets {

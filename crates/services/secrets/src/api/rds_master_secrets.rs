@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_wire::framework::{ApiCallError, OperationResult, by_position, date, require};
+use quorate_wire::framework::{ApiHandlerError, OperationResult, by_position, date, require};
 use serde_json::{Map, Value, json};
 
 use quorate_base::{Arn, UnixMillis};
@@ -35,7 +35,7 @@ impl SecretsRequest<'_> {
         }
     }
 
-    fn database(&self, secret: &str) -> Result<Option<OwningDatabase>, ApiCallError> {
+    fn database(&self, secret: &str) -> Result<Option<OwningDatabase>, ApiHandlerError> {
         Ok(self.service.databases.find(self.catalog.view(), secret)?)
     }
 
@@ -59,9 +59,9 @@ impl SecretsRequest<'_> {
     }
 
     /// The secret that the request names: by its name, its ARN, or its ARN without the random suffix.
-    pub(super) async fn secret(&self) -> Result<StoredRecord<MasterUserSecret>, ApiCallError> {
+    pub(super) async fn secret(&self) -> Result<StoredRecord<MasterUserSecret>, ApiHandlerError> {
         let requested = self.input.secret_id.text().ok_or_else(|| {
-            ApiCallError::Invalid("You must provide a value for the SecretId parameter.".into())
+            ApiHandlerError::Invalid("You must provide a value for the SecretId parameter.".into())
         })?;
         let requested = requested.strip_prefix(&self.arn("")).unwrap_or(requested);
         let secrets = self.catalog.list::<MasterUserSecret>().await?;
@@ -73,7 +73,7 @@ impl SecretsRequest<'_> {
 
     /// Finds the master password secret that the request names. Also returns whether its database has yet to apply the newest
     /// password.
-    async fn staged(&self) -> Result<(StoredRecord<MasterUserSecret>, bool), ApiCallError> {
+    async fn staged(&self) -> Result<(StoredRecord<MasterUserSecret>, bool), ApiHandlerError> {
         let secret = self.secret().await?;
         let is_pending = secret.record.previous.is_some()
             && self
@@ -82,7 +82,7 @@ impl SecretsRequest<'_> {
         Ok((secret, is_pending))
     }
 
-    async fn value(&self) -> Result<Value, ApiCallError> {
+    async fn value(&self) -> Result<Value, ApiHandlerError> {
         let stage = self.input.version_stage.text();
         let version = self.input.version_id.text();
         let waits = version.is_none() && stage != Some(PENDING);
@@ -116,7 +116,7 @@ impl SecretsRequest<'_> {
         }))
     }
 
-    async fn describe(&self) -> Result<Value, ApiCallError> {
+    async fn describe(&self) -> Result<Value, ApiHandlerError> {
         let (StoredRecord { id, record, .. }, is_pending) = self.staged().await?;
         let stages: Map<String, Value> = versions(&record, is_pending)
             .map(|(stage, version)| (version.id.clone(), json!([stage])))
@@ -126,7 +126,11 @@ impl SecretsRequest<'_> {
         Ok(described)
     }
 
-    pub(super) fn entry(&self, id: &str, record: &MasterUserSecret) -> Result<Value, ApiCallError> {
+    pub(super) fn entry(
+        &self,
+        id: &str,
+        record: &MasterUserSecret,
+    ) -> Result<Value, ApiHandlerError> {
         let mut tags = vec![json!({ "Key": "aws:secretsmanager:owningService", "Value": "rds" })];
         if let Some(database) = self.database(id)? {
             let owner = Arn {
@@ -162,7 +166,7 @@ impl SecretsRequest<'_> {
         Ok(entry)
     }
 
-    async fn versions(&self) -> Result<Value, ApiCallError> {
+    async fn versions(&self) -> Result<Value, ApiHandlerError> {
         let (StoredRecord { id, record, .. }, is_pending) = self.staged().await?;
         let listed: Vec<Value> = versions(&record, is_pending)
             .map(|(stage, version)| json!({ "VersionId": version.id, "VersionStages": [stage] }))
@@ -173,16 +177,16 @@ impl SecretsRequest<'_> {
         )
     }
 
-    async fn policy(&self) -> Result<Value, ApiCallError> {
+    async fn policy(&self) -> Result<Value, ApiHandlerError> {
         let id = self.secret().await?.id;
         Ok(json!({ "ARN": self.arn(&id), "Name": name_of(&id) }))
     }
 
     /// `RotateSecret`: stores the request's rotation rules, and changes the password unless those come with `RotateImmediately`
     /// false.
-    async fn rotate(&self) -> Result<Value, ApiCallError> {
+    async fn rotate(&self) -> Result<Value, ApiHandlerError> {
         let schedule = RotationSchedule::read(self.input.rotation_rules.get())
-            .map_err(|why| ApiCallError::Invalid(why.into()))?;
+            .map_err(|why| ApiHandlerError::Invalid(why.into()))?;
         let waits = self.input.rotate_immediately.get() == Some(&false);
         let kept = match schedule {
             Some(schedule) => Some(self.reschedule(schedule).await?),
@@ -195,7 +199,7 @@ impl SecretsRequest<'_> {
     }
 
     /// Sets the secret's rotation schedule. A secret that RDS manages always has one.
-    async fn reschedule(&self, schedule: RotationSchedule) -> Result<Value, ApiCallError> {
+    async fn reschedule(&self, schedule: RotationSchedule) -> Result<Value, ApiHandlerError> {
         retry(|| async {
             let secret = self.secret().await?;
             let mut record = secret.record.clone();
@@ -213,7 +217,7 @@ impl SecretsRequest<'_> {
     }
 
     /// Generates a new password for the secret, and requests that its instance or cluster apply it.
-    async fn change_password(&self) -> Result<Value, ApiCallError> {
+    async fn change_password(&self) -> Result<Value, ApiHandlerError> {
         retry(|| async {
             let secret = self.secret().await?;
             require_usable(self.catalog.view(), secret.record.key.as_deref())

@@ -6,7 +6,7 @@ use http::StatusCode;
 use quorate_wire::call_permissions::RequiredPermission;
 use quorate_wire::error::bad;
 use quorate_wire::framework::{
-    ApiCallError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
+    ApiHandlerError, ErrorCodeTable, FrameworkServiceSpec, OperationOutput, OperationResult,
     ParsedOperationCall, ServiceProtocol, TagChange,
 };
 
@@ -42,7 +42,7 @@ impl SecretsRequest<'_> {
         arn(&self.call.region, &self.call.account, id)
     }
 
-    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiCallError> {
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiHandlerError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
@@ -73,10 +73,10 @@ impl SecretsService {
     fn read<'a>(
         &'a self,
         parsed: &'a ParsedOperationCall<'a, Self>,
-    ) -> Result<SecretsRequest<'a>, ApiCallError> {
+    ) -> Result<SecretsRequest<'a>, ApiHandlerError> {
         let call = parsed.call;
         let unserved = || {
-            ApiCallError::coded(
+            ApiHandlerError::coded(
                 "InvalidRequestException",
                 format!("This gateway does not serve {}.", call.region),
             )
@@ -93,7 +93,7 @@ impl SecretsService {
     async fn read_fresh<'a>(
         &'a self,
         parsed: &'a ParsedOperationCall<'a, Self>,
-    ) -> Result<SecretsRequest<'a>, ApiCallError> {
+    ) -> Result<SecretsRequest<'a>, ApiHandlerError> {
         let request = self.read(parsed)?;
         request.catalog.read::<UserSecret>("").await?;
         Ok(request)
@@ -139,14 +139,14 @@ impl FrameworkServiceSpec for SecretsService {
     async fn permissions(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    ) -> Result<Vec<RequiredPermission>, ApiHandlerError> {
         self.read_fresh(parsed).await?.needs(parsed.operation).await
     }
 
     async fn perform(
         &self,
         parsed: &ParsedOperationCall<'_, Self>,
-    ) -> Result<OperationOutput, ApiCallError> {
+    ) -> Result<OperationOutput, ApiHandlerError> {
         retry(|| async {
             self.read_fresh(parsed)
                 .await?

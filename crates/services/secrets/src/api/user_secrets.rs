@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::framework::{ApiCallError, by_position, date, require};
+use quorate_wire::framework::{ApiHandlerError, by_position, date, require};
 use rand::distr::{Alphanumeric, SampleString};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -73,18 +73,18 @@ impl UserSecret {
         }
     }
 
-    fn require_live(&self) -> Result<(), ApiCallError> {
+    fn require_live(&self) -> Result<(), ApiHandlerError> {
         let why =
             "You can't perform this operation on the secret because it was marked for deletion.";
         self.goes_at.map_or(Ok(()), |_| {
-            Err(ApiCallError::coded("InvalidRequestException", why))
+            Err(ApiHandlerError::coded("InvalidRequestException", why))
         })
     }
 }
 
 impl SecretsRequest<'_> {
     /// The secret that the request names, if it is a user's.
-    pub(super) fn own(&self) -> Result<Option<StoredRecord<UserSecret>>, ApiCallError> {
+    pub(super) fn own(&self) -> Result<Option<StoredRecord<UserSecret>>, ApiHandlerError> {
         let requested = self.input.secret_id.text().unwrap_or_default();
         let view = self.catalog.view();
         let Some(rest) = requested.strip_prefix(&self.arn("")) else {
@@ -101,7 +101,7 @@ impl SecretsRequest<'_> {
         &self,
         operation: Op,
         stored: &StoredRecord<UserSecret>,
-    ) -> Result<Value, ApiCallError> {
+    ) -> Result<Value, ApiHandlerError> {
         let name = &stored.id;
         let mut secret = stored.record.clone();
         let answer = match operation {
@@ -158,7 +158,7 @@ impl SecretsRequest<'_> {
         Ok(self.signed(name, &secret, answer))
     }
 
-    pub(super) async fn create(&self) -> Result<Value, ApiCallError> {
+    pub(super) async fn create(&self) -> Result<Value, ApiHandlerError> {
         let name = self.input.name.text().unwrap_or_default();
         let is_name = (1..=512).contains(&name.len())
             && name
@@ -180,12 +180,12 @@ impl SecretsRequest<'_> {
             {
                 return Ok(self.signed(name, record, self.change(&mut record.clone())?));
             }
-            return Err(ApiCallError::Conflict(format!(
+            return Err(ApiHandlerError::Conflict(format!(
                 "The operation failed because the secret {name} already exists."
             )));
         }
         if all.len() >= SECRETS_MAX {
-            return Err(ApiCallError::Quota(format!(
+            return Err(ApiHandlerError::Quota(format!(
                 "A region has at most {SECRETS_MAX} secrets."
             )));
         }
@@ -202,7 +202,7 @@ impl SecretsRequest<'_> {
     }
 
     /// Applies the request's description, KMS key, tags and value, where present.
-    fn change(&self, secret: &mut UserSecret) -> Result<Value, ApiCallError> {
+    fn change(&self, secret: &mut UserSecret) -> Result<Value, ApiHandlerError> {
         secret.require_live()?;
         secret.description = self
             .input
@@ -223,7 +223,7 @@ impl SecretsRequest<'_> {
                 base64.trim_end_matches('=').len() * 3 / 4,
             ),
             _ => {
-                return Err(ApiCallError::Invalid(
+                return Err(ApiHandlerError::Invalid(
                     "You can't specify both a binary secret value and a string secret value."
                         .into(),
                 ));
@@ -242,7 +242,7 @@ impl SecretsRequest<'_> {
         match secret.versions.get(&id) {
             Some(known) if known.value == value => {}
             Some(_) => {
-                return Err(ApiCallError::Conflict(
+                return Err(ApiHandlerError::Conflict(
                     "You can't modify an existing version, you can only create a new version."
                         .into(),
                 ));
@@ -269,7 +269,7 @@ impl SecretsRequest<'_> {
         Ok(json!({ "VersionId": id, "VersionStages": secret.stages_of(&id) }))
     }
 
-    fn change_key(&self, secret: &mut UserSecret) -> Result<(), ApiCallError> {
+    fn change_key(&self, secret: &mut UserSecret) -> Result<(), ApiHandlerError> {
         if let Some(name) = self.input.kms_key_id.cloned() {
             require_usable(self.catalog.view(), secret.bound_key.as_deref())
                 .map_err(errors::of_decryption)?;
@@ -280,7 +280,7 @@ impl SecretsRequest<'_> {
         Ok(())
     }
 
-    fn change_stage(&self, secret: &mut UserSecret) -> Result<Value, ApiCallError> {
+    fn change_stage(&self, secret: &mut UserSecret) -> Result<Value, ApiHandlerError> {
         secret.require_live()?;
         let stage = self.input.version_stage.text().unwrap_or_default();
         let to = self.input.move_to_version_id.text();
@@ -300,7 +300,7 @@ impl SecretsRequest<'_> {
         Ok(json!({}))
     }
 
-    fn own_value(&self, secret: &UserSecret) -> Result<Value, ApiCallError> {
+    fn own_value(&self, secret: &UserSecret) -> Result<Value, ApiHandlerError> {
         secret.require_live()?;
         require_usable(self.catalog.view(), secret.bound_key.as_deref())
             .map_err(errors::of_decryption)?;
@@ -345,7 +345,7 @@ impl SecretsRequest<'_> {
 }
 
 /// Prepares a secret for storing: sets its change time, drops versions without a stage, and checks its size.
-fn settled(secret: &mut UserSecret) -> Result<&UserSecret, ApiCallError> {
+fn settled(secret: &mut UserSecret) -> Result<&UserSecret, ApiHandlerError> {
     secret.changed_at = UnixMillis::now();
     secret
         .versions

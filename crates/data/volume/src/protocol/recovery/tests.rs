@@ -63,7 +63,11 @@ fn write(
 }
 
 fn open(epoch: u64, segments: &mut [SegmentStateMachine], copies: &[u32]) -> VolumeRecovery {
-    let mut opening = VolumeRecovery::begin(VolumeEpoch(epoch), GroupSizes::even(100), group());
+    let mut opening = VolumeRecovery::begin(
+        VolumeEpoch(epoch),
+        ProtectionGroupPageCounts::even(100),
+        group(),
+    );
     talk(&mut opening, segments, copies);
     opening
 }
@@ -140,7 +144,11 @@ fn a_recovery_that_died_half_way_is_overruled() {
     write(&mut first, &mut segments, &all, true);
     let tail = write(&mut first, &mut segments, &[0], true);
     // The second writer cannot reach copy 0, and so truncates the log below `tail`. Only copy 5 adopts that truncation.
-    let mut second = VolumeRecovery::begin(VolumeEpoch(2), GroupSizes::even(100), group());
+    let mut second = VolumeRecovery::begin(
+        VolumeEpoch(2),
+        ProtectionGroupPageCounts::even(100),
+        group(),
+    );
     let sealing = second.wanted();
     for (index, copy, wanted) in sealing.into_iter().filter(|(_, copy, _)| *copy > 0) {
         let SegmentRecoveryRequest::Seal(epochs) = wanted else {

@@ -15,7 +15,11 @@ fn writer(groups: u32) -> WriterStateMachine {
         reached: BTreeMap::new(),
     };
     let groups = (0..groups).map(|i| (GroupIndex(i), group.clone()));
-    WriterStateMachine::recovered(history, GroupSizes::even(10), groups.collect())
+    WriterStateMachine::recovered(
+        history,
+        ProtectionGroupPageCounts::even(10),
+        groups.collect(),
+    )
 }
 
 fn all_reach(writer: &mut WriterStateMachine, group: u32, copies: std::ops::Range<u32>, scl: u64) {
@@ -41,7 +45,11 @@ fn a_writer_that_has_written_nothing_waits_for_nothing() {
         at: Lsn(7),
         start: Lsn(2_000_000),
     });
-    let writer = WriterStateMachine::recovered(history, GroupSizes::even(10), BTreeMap::new());
+    let writer = WriterStateMachine::recovered(
+        history,
+        ProtectionGroupPageCounts::even(10),
+        BTreeMap::new(),
+    );
     assert_eq!((writer.last(), writer.vdl()), (Lsn(7), Lsn(7)));
     assert_eq!(writer.next(), Lsn(2_000_000));
 }

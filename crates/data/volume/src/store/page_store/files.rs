@@ -66,14 +66,14 @@ impl From<Lz4Bytes> for NewPageFileEntry {
 
 /// The total size of a page file's live entries, including their headers. An entry is live while the page index points to it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct LivePageBytes {
+pub(super) struct PageFileLiveBytes {
     pub(super) stored_bytes: u64,
     pub(super) plain_bytes: u64,
 }
 
-impl LivePageBytes {
+impl PageFileLiveBytes {
     /// Replaces a page file's corrupt count of live entries. It never reaches zero, so the file is never deleted.
-    pub(super) const UNKNOWN: LivePageBytes = LivePageBytes {
+    pub(super) const UNKNOWN: PageFileLiveBytes = PageFileLiveBytes {
         stored_bytes: 1 << 40,
         plain_bytes: 0,
     };
@@ -93,7 +93,7 @@ impl LivePageBytes {
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct PageFileUsage {
     pub(super) file_bytes: u64,
-    pub(super) live: LivePageBytes,
+    pub(super) live: PageFileLiveBytes,
     /// Whether corruption keeps some of the file's live pages from being moved. The file then stays until they are replaced.
     pub(super) is_stuck: bool,
     /// Whether the migration to encryption at rest has found this page file to be encrypted already.
@@ -182,7 +182,7 @@ impl PageFileAppender {
     pub(super) fn open(
         folder: PageFileFolder,
         file_bytes_max: u64,
-        live: Vec<(u32, LivePageBytes)>,
+        live: Vec<(u32, PageFileLiveBytes)>,
     ) -> io::Result<PageFileAppender> {
         let mut usage: BTreeMap<u32, PageFileUsage> = BTreeMap::new();
         for (number, live) in live {

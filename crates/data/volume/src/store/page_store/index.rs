@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use quorate_journal::SyncedDatabase;
 
 use super::batch::PageStoreBatch;
-use super::files::{LivePageBytes, PageFileAppender, PageFileFolder};
+use super::files::{PageFileAppender, PageFileFolder, PageFileLiveBytes};
 use super::index_rows::{
     FILE_USAGE, LAYER, LAYERS, META, MIGRATED, PageIndexValue, PageVersionKey, SUPERSEDED,
     StoredPageVersion, VERSION, checksummed_value, number_at, number_of, numbered_key, open_value,
@@ -90,7 +90,7 @@ impl PageStore {
             let (key, value) = row.into_inner()?;
             let count =
                 open_value(&key, &value)?.and_then(|bytes| postcard::from_bytes(bytes).ok());
-            live.push((number_of(&key), count.unwrap_or(LivePageBytes::UNKNOWN)));
+            live.push((number_of(&key), count.unwrap_or(PageFileLiveBytes::UNKNOWN)));
         }
         let folder = PageFileFolder::open(&folder.join("page-files"), options.cipher.clone())?;
         let files = PageFileAppender::open(folder.clone(), options.page_file_bytes, live)?;

@@ -11,14 +11,16 @@ use std::time::Duration;
 
 use quorate_base::{NodeId, RegionName};
 use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
-use quorate_region::{CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessIdentity};
+use quorate_region::{
+    CertificateAuthority, InitialRegionLayout, NodeContactInfo, ProcessTlsIdentity,
+};
 use quorate_volume::protocol::{GroupIndex, GroupMembership, SegmentId, VolumeEpoch, VolumeId};
-use quorate_volume::redo_backup::SegmentRedoReader;
+use quorate_volume::redo_backup::BackupRedoReader;
 use quorate_volume::store::SegmentStoreOptions;
 use quorate_volume::{
-    CloneOrigin, PageIoError, ProtectionGroupSegments, SegmentHost, SegmentInitMode,
-    SegmentNodeAddress, SegmentStatus, VolumeLayout, VolumeOpenError, VolumeOpenOptions,
-    VolumeReadView, WritableVolume,
+    PageIoError, ProtectionGroupSegments, SegmentCloneSource, SegmentHost, SegmentInitMode,
+    SegmentNodeAddress, SegmentStatus, VolumeOpenError, VolumeOpenOptions, VolumeReadView,
+    VolumeSegmentLayout, WritableVolume,
 };
 use tokio::runtime::Runtime;
 
@@ -32,7 +34,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 struct TestNode {
     folder: tempfile::TempDir,
-    identity: ProcessIdentity,
+    identity: ProcessTlsIdentity,
     address: SocketAddr,
     running: Option<CrashableTestRuntime>,
 }
@@ -59,13 +61,13 @@ pub(crate) struct TestRegion {
     caller: Arc<RpcClient>,
     options: SegmentStoreOptions,
     made: BTreeSet<SegmentId>,
-    pub(crate) layout: VolumeLayout,
+    pub(crate) layout: VolumeSegmentLayout,
 }
 
 /// Makes a node create its segments and serve them, with the test standing in for the catalog.
 async fn arrange(
     host: &SegmentHost,
-    layout: &VolumeLayout,
+    layout: &VolumeSegmentLayout,
     mut made: BTreeSet<SegmentId>,
 ) -> BTreeSet<SegmentId> {
     for _ in 0..2 {
@@ -79,7 +81,7 @@ async fn arrange(
     made
 }
 
-fn id(layout: &VolumeLayout, group: GroupIndex, copy: u32) -> SegmentId {
+fn id(layout: &VolumeSegmentLayout, group: GroupIndex, copy: u32) -> SegmentId {
     SegmentId {
         volume: layout.volume.clone(),
         group,
@@ -114,7 +116,7 @@ impl TestRegion {
         for info in &infos {
             let node = TestNode {
                 folder: tempfile::tempdir().unwrap(),
-                identity: ProcessIdentity::for_node(&ca, &map, &info.id).unwrap(),
+                identity: ProcessTlsIdentity::for_node(&ca, &map, &info.id).unwrap(),
                 address: info.address,
                 running: None,
             };
@@ -122,7 +124,7 @@ impl TestRegion {
         }
         let caller = RpcClient::new(&nodes[&ids[0]].identity).unwrap();
         let mut region = TestRegion {
-            layout: VolumeLayout {
+            layout: VolumeSegmentLayout {
                 volume: VolumeId(String::from("cluster-TEST")),
                 page_bytes: PAGE_BYTES,
                 pages_per_group: PAGES_PER_GROUP,
@@ -228,8 +230,8 @@ impl TestRegion {
     }
 
     /// Creates another volume on the same nodes, with the same number of protection groups.
-    pub(crate) async fn other_volume(&self) -> VolumeLayout {
-        let layout = VolumeLayout {
+    pub(crate) async fn other_volume(&self) -> VolumeSegmentLayout {
+        let layout = VolumeSegmentLayout {
             volume: VolumeId(String::from("cluster-OTHER")),
             ..self.layout.clone()
         };
@@ -240,7 +242,11 @@ impl TestRegion {
         layout
     }
 
-    pub(crate) async fn open_other(&self, layout: &VolumeLayout, epoch: u64) -> WritableVolume {
+    pub(crate) async fn open_other(
+        &self,
+        layout: &VolumeSegmentLayout,
+        epoch: u64,
+    ) -> WritableVolume {
         let options = VolumeOpenOptions {
             own: self.id('a'),
             epoch: VolumeEpoch(epoch),
@@ -256,11 +262,11 @@ impl TestRegion {
     pub(crate) async fn fork(
         &self,
         (view, id_of_view): (&VolumeReadView, u64),
-        of: &VolumeLayout,
+        of: &VolumeSegmentLayout,
         made: &mut BTreeSet<SegmentId>,
         or_empty: bool,
-    ) -> VolumeLayout {
-        let layout = VolumeLayout {
+    ) -> VolumeSegmentLayout {
+        let layout = VolumeSegmentLayout {
             volume: VolumeId(String::from("cluster-FORK")),
             ..of.clone()
         };
@@ -284,7 +290,7 @@ impl TestRegion {
                 assert!(began.elapsed() < DEADLINE);
                 let birth = |group, copy| match made.contains(&id(&layout, group, copy)) {
                     true => SegmentInitMode::Made,
-                    false => SegmentInitMode::Fork(CloneOrigin {
+                    false => SegmentInitMode::Fork(SegmentCloneSource {
                         source: id(of, group, copy),
                         complete: complete[&group],
                         view: id_of_view,
@@ -301,7 +307,7 @@ impl TestRegion {
     }
 
     /// The bytes of pages that a volume's segments take on a zone's node, excluding pages shared with a clone's source.
-    pub(crate) fn page_bytes(&self, zone: char, layout: &VolumeLayout) -> u64 {
+    pub(crate) fn page_bytes(&self, zone: char, layout: &VolumeSegmentLayout) -> u64 {
         let node = &self.nodes[&self.id(zone)];
         let host = node.running.as_ref().unwrap().host.as_ref().unwrap();
         let segments = host.segments(&layout.volume);
@@ -322,7 +328,7 @@ impl TestRegion {
     /// Opens a read view that includes all acknowledged writes.
     pub(crate) async fn view_of(
         &self,
-        layout: &VolumeLayout,
+        layout: &VolumeSegmentLayout,
         id: u64,
     ) -> Result<VolumeReadView, PageIoError> {
         let caller = self.caller.clone();
@@ -331,10 +337,10 @@ impl TestRegion {
     }
 
     /// Creates a reader of the test volume's redo log, in zone b.
-    pub(crate) fn redo(&self, id: u64) -> SegmentRedoReader {
+    pub(crate) fn redo(&self, id: u64) -> BackupRedoReader {
         let caller = self.caller.clone();
         let layout = self.layout.clone();
-        SegmentRedoReader::new(caller, layout, self.id('b'), id)
+        BackupRedoReader::new(caller, layout, self.id('b'), id)
     }
 
     /// A read view built from the records of the surviving segments, without a writer.
@@ -446,7 +452,7 @@ impl TestRegion {
     }
 
     /// Whether some node would remove a segment that this layout does not list.
-    pub(crate) fn removes_some(&self, layout: &VolumeLayout) -> bool {
+    pub(crate) fn removes_some(&self, layout: &VolumeSegmentLayout) -> bool {
         let running = self.nodes.values().filter_map(|node| node.running.as_ref());
         let mut hosts = running.filter_map(|running| running.host.as_ref());
         hosts.any(|host| host.removes_some(layout))

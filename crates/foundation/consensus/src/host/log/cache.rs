@@ -9,17 +9,17 @@ use std::collections::VecDeque;
 use openraft::{EntryPayload, RaftLogId};
 
 use crate::host::config::{CACHED_BYTES_MAX, CACHED_ENTRIES_MAX};
-use crate::host::openraft_type_config::HostedLogEntry;
+use crate::host::openraft_type_config::OpenraftLogEntry;
 
 /// A cache of the newest Raft log entries, each with the sequence number of the disk write that persists it.
 #[derive(Default)]
 pub(crate) struct LogEntryCache {
-    entries: VecDeque<(u64, HostedLogEntry)>,
+    entries: VecDeque<(u64, OpenraftLogEntry)>,
     bytes: usize,
 }
 
 /// How much memory an entry takes, roughly.
-pub(crate) fn size(entry: &HostedLogEntry) -> usize {
+pub(crate) fn size(entry: &OpenraftLogEntry) -> usize {
     const OVERHEAD: usize = 128;
     match &entry.payload {
         EntryPayload::Normal(payload) => OVERHEAD + payload.len(),
@@ -28,7 +28,7 @@ pub(crate) fn size(entry: &HostedLogEntry) -> usize {
 }
 
 /// How much memory entries take, roughly.
-pub(crate) fn entries_size(entries: &[HostedLogEntry]) -> usize {
+pub(crate) fn entries_size(entries: &[OpenraftLogEntry]) -> usize {
     entries.iter().map(size).sum()
 }
 
@@ -38,13 +38,13 @@ impl LogEntryCache {
         self.entries.front().map(|(_, e)| e.get_log_id().index)
     }
 
-    pub(crate) fn push(&mut self, write: u64, entry: HostedLogEntry) {
+    pub(crate) fn push(&mut self, write: u64, entry: OpenraftLogEntry) {
         self.bytes += size(&entry);
         self.entries.push_back((write, entry));
     }
 
     /// The cached entries with indexes in `start..end`.
-    pub(crate) fn range(&self, start: u64, end: u64) -> impl Iterator<Item = &HostedLogEntry> {
+    pub(crate) fn range(&self, start: u64, end: u64) -> impl Iterator<Item = &OpenraftLogEntry> {
         let first = self.first().unwrap_or(0);
         let skip = usize::try_from(start.saturating_sub(first)).unwrap_or(usize::MAX);
         self.entries
@@ -107,8 +107,8 @@ mod tests {
     use super::*;
     use crate::host::openraft_type_config::{EntryCommands, LeaderId, LogId};
 
-    fn entry(index: u64) -> HostedLogEntry {
-        HostedLogEntry {
+    fn entry(index: u64) -> OpenraftLogEntry {
+        OpenraftLogEntry {
             log_id: LogId::new(LeaderId::new(1, 1), index),
             payload: EntryPayload::Normal(EntryCommands::of(&[b"x"])),
         }

@@ -59,7 +59,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, LogValueDec
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::openraft_type_config::{EntryCommands, HostedLogEntry, LeaderId, LogId};
+    use crate::host::openraft_type_config::{EntryCommands, LeaderId, LogId, OpenraftLogEntry};
     use openraft::EntryPayload;
     use proptest::prelude::*;
 
@@ -72,11 +72,11 @@ mod tests {
 
         #[test]
         fn an_entry_comes_back_as_it_was(term: u64, voter: u64, index: u64, commands: Vec<Vec<u8>>) {
-            let entry = HostedLogEntry {
+            let entry = OpenraftLogEntry {
                 log_id: LogId::new(LeaderId::new(term, voter), index),
                 payload: EntryPayload::Normal(EntryCommands::of(&commands)),
             };
-            let read: HostedLogEntry = decode(&encode(&entry)).unwrap();
+            let read: OpenraftLogEntry = decode(&encode(&entry)).unwrap();
             prop_assert_eq!(read.log_id, entry.log_id);
             let EntryPayload::Normal(payload) = read.payload else { panic!("another kind") };
             prop_assert_eq!(payload.commands().unwrap(), commands.iter().map(Vec::as_slice).collect::<Vec<_>>());
@@ -100,7 +100,7 @@ mod tests {
     /// The expected bytes are written by hand from the format's description, so that any change of the format fails this test.
     #[test]
     fn the_bytes_of_an_entry_are_those_of_format_1() {
-        let entry = HostedLogEntry {
+        let entry = OpenraftLogEntry {
             log_id: LogId::new(LeaderId::new(3, 2), 300),
             payload: EntryPayload::Normal(EntryCommands::of(&[b"ab"])),
         };

@@ -57,7 +57,7 @@ pub trait SimulatedLogDisk: Send + Sync {
 
 /// The storage of the shared Raft log: a fjall database, or a simulated disk.
 #[derive(Clone)]
-pub(crate) enum LogBackend {
+pub(crate) enum SharedLogDisk {
     Fjall {
         db: EncryptedDatabase,
         entries: EncryptedKeyspace,
@@ -89,20 +89,20 @@ fn end_of(group: GroupId) -> Vec<u8> {
     }
 }
 
-impl LogBackend {
+impl SharedLogDisk {
     /// Opens the database in `folder`, or makes it there.
-    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> fjall::Result<LogBackend> {
+    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> fjall::Result<SharedLogDisk> {
         let db = EncryptedDatabase::open(folder, cipher, |builder| builder)?;
         let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
         let entries = db.keyspace("entries", options)?;
         let meta = db.keyspace("meta", KeyspaceCreateOptions::default)?;
-        Ok(LogBackend::Fjall { db, entries, meta })
+        Ok(SharedLogDisk::Fjall { db, entries, meta })
     }
 
     pub(crate) fn batch(&self) -> LogWriteBatch {
         match self {
-            LogBackend::Fjall { db, .. } => LogWriteBatch::Fjall(db.batch()),
-            LogBackend::Simulated(_) => LogWriteBatch::Simulated(Vec::new()),
+            SharedLogDisk::Fjall { db, .. } => LogWriteBatch::Fjall(db.batch()),
+            SharedLogDisk::Simulated(_) => LogWriteBatch::Simulated(Vec::new()),
         }
     }
 
@@ -145,23 +145,23 @@ impl LogBackend {
     /// The fjall keyspace; none on a simulated disk.
     fn keyspace(&self, space: LogKeyspace) -> Option<&EncryptedKeyspace> {
         match (self, space) {
-            (LogBackend::Fjall { entries, .. }, LogKeyspace::Entries) => Some(entries),
-            (LogBackend::Fjall { meta, .. }, LogKeyspace::Meta) => Some(meta),
-            (LogBackend::Simulated(_), _) => None,
+            (SharedLogDisk::Fjall { entries, .. }, LogKeyspace::Entries) => Some(entries),
+            (SharedLogDisk::Fjall { meta, .. }, LogKeyspace::Meta) => Some(meta),
+            (SharedLogDisk::Simulated(_), _) => None,
         }
     }
 
     /// Writes a batch; with `durable` it and all before it are synced.
     pub(crate) fn commit(&self, batch: LogWriteBatch, durable: bool) -> Result<(), String> {
         match (self, batch) {
-            (LogBackend::Fjall { db, .. }, LogWriteBatch::Fjall(batch)) => {
+            (SharedLogDisk::Fjall { db, .. }, LogWriteBatch::Fjall(batch)) => {
                 batch.commit().map_err(|e| e.to_string())?;
                 if durable {
                     return db.sync().map_err(|e| e.to_string());
                 }
                 Ok(())
             }
-            (LogBackend::Simulated(disk), LogWriteBatch::Simulated(changes)) => {
+            (SharedLogDisk::Simulated(disk), LogWriteBatch::Simulated(changes)) => {
                 if !changes.is_empty() {
                     disk.write(changes);
                 }
@@ -170,8 +170,8 @@ impl LogBackend {
                 }
                 Ok(())
             }
-            (LogBackend::Fjall { .. }, LogWriteBatch::Simulated(_))
-            | (LogBackend::Simulated(_), LogWriteBatch::Fjall(_)) => {
+            (SharedLogDisk::Fjall { .. }, LogWriteBatch::Simulated(_))
+            | (SharedLogDisk::Simulated(_), LogWriteBatch::Fjall(_)) => {
                 Err(String::from("a batch of another disk"))
             }
         }
@@ -180,8 +180,8 @@ impl LogBackend {
     /// Reads the value under a key in the keyspace of the Raft groups' metadata.
     pub(crate) fn meta(&self, key: &[u8]) -> fjall::Result<Option<Vec<u8>>> {
         match self {
-            LogBackend::Fjall { meta, .. } => meta.get(key),
-            LogBackend::Simulated(disk) => Ok(disk.get(LogKeyspace::Meta, key)),
+            SharedLogDisk::Fjall { meta, .. } => meta.get(key),
+            SharedLogDisk::Simulated(disk) => Ok(disk.get(LogKeyspace::Meta, key)),
         }
     }
 
@@ -189,11 +189,11 @@ impl LogBackend {
     pub(crate) fn last_entry(&self, group: GroupId) -> fjall::Result<Option<Vec<u8>>> {
         let prefix = group.0.to_be_bytes();
         match self {
-            LogBackend::Fjall { entries, .. } => {
+            SharedLogDisk::Fjall { entries, .. } => {
                 let last = entries.prefix(prefix).next_back();
                 last.map(encrypted::EncryptedRow::value).transpose()
             }
-            LogBackend::Simulated(disk) => {
+            SharedLogDisk::Simulated(disk) => {
                 let mut rows = disk.range(LogKeyspace::Entries, &prefix, &end_of(group));
                 Ok(rows.pop().map(|(_, value)| value))
             }
@@ -208,14 +208,14 @@ impl LogBackend {
         mut take: impl FnMut(&[u8]) -> Result<bool, E>,
     ) -> Result<(), E> {
         match self {
-            LogBackend::Fjall { entries, .. } => {
+            SharedLogDisk::Fjall { entries, .. } => {
                 for item in entries.range(from..to) {
                     if !take(&item.value()?)? {
                         break;
                     }
                 }
             }
-            LogBackend::Simulated(disk) => {
+            SharedLogDisk::Simulated(disk) => {
                 for (_, value) in disk.range(LogKeyspace::Entries, &from, &to) {
                     if !take(&value)? {
                         break;
@@ -238,21 +238,21 @@ impl LogBackend {
                 .prefix(prefix)
                 .map(|item| Ok(item.key()?.to_vec()))
                 .collect(),
-            (LogBackend::Simulated(disk), None) => {
+            (SharedLogDisk::Simulated(disk), None) => {
                 let rows = disk.range(space, &prefix, &end_of(group));
                 Ok(rows.into_iter().map(|(key, _)| key).collect())
             }
-            (LogBackend::Fjall { .. }, None) => Ok(Vec::new()),
+            (SharedLogDisk::Fjall { .. }, None) => Ok(Vec::new()),
         }
     }
 
     /// All keys of the metadata keyspace.
     pub(crate) fn meta_keys(&self) -> fjall::Result<Vec<Vec<u8>>> {
         match self {
-            LogBackend::Fjall { meta, .. } => {
+            SharedLogDisk::Fjall { meta, .. } => {
                 meta.iter().map(|row| Ok(row.key()?.to_vec())).collect()
             }
-            LogBackend::Simulated(disk) => {
+            SharedLogDisk::Simulated(disk) => {
                 let rows = disk.range(LogKeyspace::Meta, &[], &[0xFF; 17]);
                 Ok(rows.into_iter().map(|(key, _)| key).collect())
             }

@@ -9,8 +9,8 @@ use openraft::EntryPayload;
 use quorate_cipher::Cipher;
 
 use super::codec::{MetadataRowKind, decode, encode, entry_key, meta_key};
-use super::disk::{LogBackend, LogKeyspace};
-use crate::host::openraft_type_config::{GroupId, HostedLogEntry, LeaderId, LogId, Vote};
+use super::disk::{LogKeyspace, SharedLogDisk};
+use crate::host::openraft_type_config::{GroupId, LeaderId, LogId, OpenraftLogEntry, Vote};
 use crate::offline::{membership_of, unavailable};
 use crate::single_group_types::VoterNodeAddress;
 use crate::single_group_voter::GroupError;
@@ -33,7 +33,7 @@ fn append_memberships(
     cipher: &Cipher,
     own: &VoterNodeAddress,
 ) -> Result<(), Box<dyn Error>> {
-    let disk = LogBackend::open(&folder.join("log"), cipher)?;
+    let disk = SharedLogDisk::open(&folder.join("log"), cipher)?;
     let keys = disk.meta_keys()?;
     let groups: BTreeSet<_> = keys.iter().filter_map(|key| key.first_chunk()).collect();
     let mut batch = disk.batch();
@@ -43,7 +43,7 @@ fn append_memberships(
     {
         let purged = disk.meta(&meta_key(group, MetadataRowKind::Purged))?;
         let purged: Option<LogId> = purged.map(|bytes| decode(&bytes)).transpose()?;
-        let last: Option<HostedLogEntry> = disk
+        let last: Option<OpenraftLogEntry> = disk
             .last_entry(group)?
             .map(|bytes| decode(&bytes))
             .transpose()?;
@@ -62,7 +62,7 @@ fn append_memberships(
             .term
             .max(last.leader_id.term)
             + 1;
-        let entry = HostedLogEntry {
+        let entry = OpenraftLogEntry {
             log_id: LogId::new(LeaderId::new(term, own.id()), last.index + 1),
             payload: EntryPayload::Membership(membership_of(std::slice::from_ref(own))),
         };

@@ -17,7 +17,7 @@ use crate::host::blocking;
 use crate::host::boot_clock::BootTime;
 use crate::host::lease::RaftLeaseState;
 use crate::host::openraft_type_config::{
-    GroupId, HostedLogEntry, LogId, SnapshotMeta, StorageError, Vote,
+    GroupId, LogId, OpenraftLogEntry, SnapshotMeta, StorageError, Vote,
 };
 use crate::single_group_types::VoterId;
 
@@ -74,7 +74,7 @@ impl GroupLog {
         let flushed = read_meta(&shared, group, MetadataRowKind::Flushed)?;
         let last = match shared.disk.last_entry(group).map_err(|e| unreadable(&e))? {
             Some(bytes) => {
-                let entry: HostedLogEntry = decode(&bytes).map_err(|e| unreadable(&e))?;
+                let entry: OpenraftLogEntry = decode(&bytes).map_err(|e| unreadable(&e))?;
                 Some(entry.log_id)
             }
             None => purged,
@@ -255,7 +255,7 @@ impl GroupLog {
         start: u64,
         end: u64,
         bytes_max: usize,
-    ) -> Result<Vec<HostedLogEntry>, StorageError> {
+    ) -> Result<Vec<OpenraftLogEntry>, StorageError> {
         let mut entries = Vec::new();
         let mut bytes = 0;
         let from = entry_key(self.group, start);
@@ -279,7 +279,7 @@ impl GroupLog {
         start: u64,
         end: u64,
         bytes_max: usize,
-    ) -> Result<Vec<HostedLogEntry>, StorageError> {
+    ) -> Result<Vec<OpenraftLogEntry>, StorageError> {
         let (start, end, cached_from) = {
             let state = self.state();
             // Clamp to the log's bounds: purged or truncated entries may still be on disk.
@@ -312,9 +312,9 @@ impl GroupLog {
 }
 
 fn bounded<'a>(
-    entries: impl Iterator<Item = &'a HostedLogEntry>,
+    entries: impl Iterator<Item = &'a OpenraftLogEntry>,
     bytes_max: usize,
-) -> Vec<HostedLogEntry> {
+) -> Vec<OpenraftLogEntry> {
     let mut bytes = 0_usize;
     let mut taken = Vec::new();
     for entry in entries {

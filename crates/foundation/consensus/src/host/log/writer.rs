@@ -13,9 +13,9 @@ use tokio::sync::{Notify, oneshot, watch};
 use quorate_cipher::Cipher;
 
 use super::codec::{MetadataRowKind, encode, entry_key, meta_key};
-use super::disk::{LogBackend, LogKeyspace, LogWriteBatch, SimulatedLogDisk};
+use super::disk::{LogKeyspace, LogWriteBatch, SharedLogDisk, SimulatedLogDisk};
 use crate::host::faults::InjectedFaults;
-use crate::host::openraft_type_config::{GroupId, HostedLogEntry, Types};
+use crate::host::openraft_type_config::{GroupId, OpenraftLogEntry, Types};
 use crate::host::poison::PoisonFlag;
 
 /// Changes that go into one batch at most.
@@ -25,7 +25,7 @@ const BATCH_CHANGES_MAX: usize = 4_096;
 pub(crate) enum QueuedLogWrite {
     /// Appends Raft log entries, with the callback to notify once they are durable. A leader has no callback, and waits in
     /// [`SharedLog::synced`] instead.
-    Append(u64, Vec<HostedLogEntry>, Option<LogFlushed<Types>>),
+    Append(u64, Vec<OpenraftLogEntry>, Option<LogFlushed<Types>>),
     /// A metadata row of the group.
     Meta(MetadataRowKind, Vec<u8>),
     /// Deletes the entries in an inclusive range of indexes.
@@ -43,7 +43,7 @@ enum LogWriterMessage {
 
 /// The log that a node's Raft groups share: its storage, and the queue to its writer thread.
 pub(crate) struct SharedLog {
-    pub(crate) disk: LogBackend,
+    pub(crate) disk: SharedLogDisk,
     pub(super) faults: Arc<InjectedFaults>,
     queue: Sender<LogWriterMessage>,
     /// Wakes the writer of a simulated disk, which is a task.
@@ -63,7 +63,7 @@ impl SharedLog {
         poison: Arc<PoisonFlag>,
         faults: Arc<InjectedFaults>,
     ) -> fjall::Result<SharedLog> {
-        let disk = LogBackend::open(folder, cipher)?;
+        let disk = SharedLogDisk::open(folder, cipher)?;
         let (mut log, mut writer, waiting) = SharedLog::with(disk, poison, faults);
         let thread = std::thread::Builder::new()
             .name(String::from("group-log"))
@@ -81,14 +81,14 @@ impl SharedLog {
     ) -> SharedLog {
         let wakeup = Arc::new(Notify::new());
         let (mut log, writer, waiting) =
-            SharedLog::with(LogBackend::Simulated(disk.clone()), poison, faults);
+            SharedLog::with(SharedLogDisk::Simulated(disk.clone()), poison, faults);
         log.wakeup = Some(wakeup.clone());
         tokio::spawn(writer.run_simulated(disk, waiting, wakeup));
         log
     }
 
     fn with(
-        disk: LogBackend,
+        disk: SharedLogDisk,
         poison: Arc<PoisonFlag>,
         faults: Arc<InjectedFaults>,
     ) -> (SharedLog, SharedLogWriter, Receiver<LogWriterMessage>) {
@@ -129,7 +129,7 @@ impl SharedLog {
     pub(crate) fn append(
         &self,
         group: GroupId,
-        entries: Vec<HostedLogEntry>,
+        entries: Vec<OpenraftLogEntry>,
         done: Option<LogFlushed<Types>>,
         numbered: impl FnOnce(u64),
     ) -> io::Result<()> {
@@ -180,7 +180,7 @@ impl SharedLog {
 }
 
 struct SharedLogWriter {
-    disk: LogBackend,
+    disk: SharedLogDisk,
     poison: Arc<PoisonFlag>,
     faults: Arc<InjectedFaults>,
     durable: watch::Sender<u64>,

@@ -21,16 +21,16 @@ use quorate_control::next_tick;
 use quorate_rds::clusters::backup_roles::is_archived_asleep;
 use quorate_rds::clusters::model::{Cluster, ClusterContinuousBackup, VolumeCopyAttemptId};
 use quorate_rds::clusters::record_changes::{self, ArchivedVolumeLogFile};
-use quorate_volume::VolumeLayout;
+use quorate_volume::VolumeSegmentLayout;
 use quorate_volume::protocol::{Lsn, VolumeId};
 use quorate_volume::redo_backup::{
-    ArchivedRedoFileHeader, LsnTimestamp, RedoFileEntry, RedoSourceError, SegmentRedoReader,
+    ArchivedRedoEntry, ArchivedRedoFileHeader, BackupRedoReader, LsnTimestamp, RedoBackupReadError,
 };
 
 use crate::agent::backup::spool::{ClosedSpoolFile, LogUploadSpool};
 use crate::agent::dependencies::AuroraAgentContext;
+use crate::agent::segment_locations::layout_of;
 use crate::agent::volume_copy::VolumeCopyError;
-use crate::agent::volume_layout::layout_of;
 
 /// The longest interval between polls of the log.
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -46,8 +46,8 @@ struct VolumeLogArchiver<'a> {
     archive: Archive,
     resource_id: &'a str,
     run: VolumeCopyAttemptId,
-    layout: VolumeLayout,
-    source: SegmentRedoReader,
+    layout: VolumeSegmentLayout,
+    source: BackupRedoReader,
     spool: LogUploadSpool,
     /// The LSN up to which the volume's log is archived.
     stored: Lsn,
@@ -77,8 +77,9 @@ pub(super) async fn archive_log(
     let every = host.config.backup_every;
     loop {
         let read = archiver.read_on().await;
-        if let Err(VolumeCopyError::Read(RedoSourceError::Gone(_)) | VolumeCopyError::Behind(_)) =
-            &read
+        if let Err(
+            VolumeCopyError::Read(RedoBackupReadError::Gone(_)) | VolumeCopyError::Behind(_),
+        ) = &read
         {
             archiver.end_chain(&read).await?;
         }
@@ -103,7 +104,7 @@ impl<'a> VolumeLogArchiver<'a> {
         let layout = layout.ok_or(VolumeCopyError::Late("the volume is not placed"))?;
         let own = host.base.config.node.clone();
         let id = rand::rng().random();
-        let source = SegmentRedoReader::new(host.caller.clone(), layout.clone(), own, id);
+        let source = BackupRedoReader::new(host.caller.clone(), layout.clone(), own, id);
         let backup = host
             .base
             .catalog
@@ -158,7 +159,7 @@ impl<'a> VolumeLogArchiver<'a> {
             lsn: self.read,
             at: UnixMillis::now(),
         };
-        self.spool.put(vec![RedoFileEntry::TimeMark(begin)])?;
+        self.spool.put(vec![ArchivedRedoEntry::TimeMark(begin)])?;
         self.spool.end_when_older(Duration::ZERO)?;
         let first = self.spool.waiting.pop_front();
         let first = first.expect("only a file that ends with a time mark is closed");
@@ -243,7 +244,7 @@ impl<'a> VolumeLogArchiver<'a> {
             loop {
                 let entries = match reading.next_entries().await {
                     Ok(entries) => entries,
-                    Err(e @ RedoSourceError::Gone(_)) => return Err(e.into()),
+                    Err(e @ RedoBackupReadError::Gone(_)) => return Err(e.into()),
                     Err(e) => {
                         tracing::debug!(volume = %volume, error = %e, "reading the log cannot continue");
                         break;

@@ -9,7 +9,7 @@ use quorate_base::UnixMillis;
 use quorate_cipher::ScratchFile;
 use quorate_volume::protocol::Lsn;
 use quorate_volume::redo_backup::{
-    ArchivedRedoFileHeader, ArchivedRedoFileWriter, LsnTimestamp, RedoFileEntry,
+    ArchivedRedoEntry, ArchivedRedoFileHeader, ArchivedRedoFileWriter, LsnTimestamp,
 };
 use tokio::time::Instant;
 
@@ -76,7 +76,7 @@ impl LogUploadSpool {
     }
 
     /// Appends a few megabytes of log entries to the open file, without fsync. Blocks.
-    pub(super) fn put(&mut self, entries: Vec<RedoFileEntry>) -> Result<(), VolumeCopyError> {
+    pub(super) fn put(&mut self, entries: Vec<ArchivedRedoEntry>) -> Result<(), VolumeCopyError> {
         for mut entry in entries {
             let open = match &mut self.open {
                 Some(open) => open,
@@ -90,7 +90,7 @@ impl LogUploadSpool {
                     })
                 }
             };
-            if let RedoFileEntry::TimeMark(time_mark) = &mut entry {
+            if let ArchivedRedoEntry::TimeMark(time_mark) = &mut entry {
                 self.last = self.last.max(time_mark.at);
                 time_mark.at = self.last;
             }
@@ -166,8 +166,8 @@ mod tests {
         LogUploadSpool::new(place, header)
     }
 
-    fn time_mark(at: u64) -> RedoFileEntry {
-        RedoFileEntry::TimeMark(LsnTimestamp {
+    fn time_mark(at: u64) -> ArchivedRedoEntry {
+        ArchivedRedoEntry::TimeMark(LsnTimestamp {
             lsn: Lsn(10),
             at: UnixMillis(at),
         })

@@ -2,16 +2,16 @@
 //!
 //! The rest of the agent handles mounts, epochs and roles, and asks this module for an engine in a given role.
 
+mod engine_traits;
 mod mysql;
 mod postgres;
-mod server;
 mod sql_functions;
 
-pub(super) use server::{
+pub(super) use engine_traits::{
     EngineRole, EngineShutdownMode, PhysicallyReplicatedServer, ReaderReplicationStatus,
     RunningEngine, ServerProcessHandle,
 };
-use server::{
+use engine_traits::{
     EngineStartOptions, OfflineMemberOperations, ReplaceOnlyReaderEngine, RunningMemberServer,
     limits,
 };

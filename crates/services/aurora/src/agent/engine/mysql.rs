@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_base::BoxedFuture;
-use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
+use quorate_engines::{EngineError, MajorVersionUpgrader, MemberPaths};
 use quorate_mysql::{
     ApplierBlockers, AuroraDriverInfo, Flavour, FollowerSourceSettings, FollowerStatus,
     MysqlConfig, MysqlEnvironment, MysqlInitialAccounts, MysqlMajorUpgradeJob, MysqlPaths,
@@ -20,7 +20,7 @@ use quorate_mysql::{
     run_migrations, server_id,
 };
 use quorate_mysql::{LOWER_CASE, apply_rest, note_disabled_events, record_table_case};
-use quorate_rds::clusters::member_parameters::AuroraEngineParameters;
+use quorate_rds::clusters::member_parameters::AuroraMemberEffectiveParameters;
 use quorate_rds::clusters::model::ClusterMajorUpgrade;
 use quorate_rds::offerings::{EngineProgram, aurora_version};
 use quorate_rds_agent::{ReconcileError, listen_address};
@@ -33,7 +33,7 @@ use super::{
 };
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::member_state::LocalMemberState;
-use crate::agent::reader_lag_cache::ReaderLags;
+use crate::agent::reader_lag_cache::TopologyReaderLagCache;
 
 /// The timeout for applying the relay log in a promotion. A promotion that needs longer continues in the next step.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -42,7 +42,7 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
 pub(in crate::agent) struct MysqlMemberServer {
     pub(in crate::agent) running: Arc<RunningMysql>,
     followed: Mutex<MysqlReaderProgress>,
-    lags: tokio::sync::Mutex<ReaderLags>,
+    lags: tokio::sync::Mutex<TopologyReaderLagCache>,
     blockers: tokio::sync::Mutex<ApplierBlockers>,
 }
 
@@ -136,7 +136,7 @@ impl RunningMemberServer for MysqlMemberServer {
         &self,
         _member: &LocalMemberState,
         _assignment: &MemberCatalogSnapshot,
-        wanted: AuroraEngineParameters,
+        wanted: AuroraMemberEffectiveParameters,
     ) -> Result<(), ReconcileError> {
         Ok(self.running.set_parameters(wanted.settings).await?)
     }
@@ -229,7 +229,7 @@ impl RunningMemberServer for MysqlMemberServer {
         assignment: &MemberCatalogSnapshot,
         wanted: &ClusterMajorUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
+    ) -> Result<Arc<dyn MajorVersionUpgrader>, ReconcileError> {
         let listen = listen_address(&member.host.base, None)?;
         Ok(Arc::new(MysqlMajorUpgradeJob {
             tool: member.upgrade_target_mysql(assignment, wanted, listen, place)?,

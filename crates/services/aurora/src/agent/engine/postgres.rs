@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_base::BoxedFuture;
-use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
+use quorate_engines::{EngineError, MajorVersionUpgrader, MemberPaths};
 use quorate_postgres::{
     PostgresConfig, PostgresInitialRoles, PostgresNodeContext, PostgresServer, PostgresTools,
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, UpstreamSettings, bootstrap,
     log_since_checkpoint, raise_to, renew_roles, run_migrations, slots,
 };
-use quorate_rds::clusters::member_parameters::AuroraEngineParameters;
+use quorate_rds::clusters::member_parameters::AuroraMemberEffectiveParameters;
 use quorate_rds::clusters::model::ClusterMajorUpgrade;
 use quorate_rds_agent::{ReconcileError, application_name, listen_address};
 use quorate_volume::FORMAT_2;
@@ -27,7 +27,7 @@ use super::{
 };
 use crate::agent::catalog_snapshot::MemberCatalogSnapshot;
 use crate::agent::member_state::LocalMemberState;
-use crate::decide::checkpoint::WalReplayBacklog;
+use crate::decide::early_engine_checkpoint::WalReplayBacklog;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a server may take to read its configuration again.
@@ -152,7 +152,7 @@ impl RunningMemberServer for RunningPostgres {
         &self,
         member: &LocalMemberState,
         assignment: &MemberCatalogSnapshot,
-        wanted: AuroraEngineParameters,
+        wanted: AuroraMemberEffectiveParameters,
     ) -> Result<(), ReconcileError> {
         member
             .give_postgres_parameters(assignment, self, wanted)
@@ -230,7 +230,7 @@ impl RunningMemberServer for RunningPostgres {
         assignment: &MemberCatalogSnapshot,
         wanted: &ClusterMajorUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
+    ) -> Result<Arc<dyn MajorVersionUpgrader>, ReconcileError> {
         let old = member.postgres(assignment)?;
         let new = member.host.base.postgres(&wanted.major.to)?;
         let listen = listen_address(&member.host.base, None)?;
@@ -345,7 +345,7 @@ impl LocalMemberState {
         &self,
         assignment: &MemberCatalogSnapshot,
         server: &RunningPostgres,
-        mut wanted: AuroraEngineParameters,
+        mut wanted: AuroraMemberEffectiveParameters,
     ) -> Result<(), ReconcileError> {
         let current = server.config().await;
         if current.upstream.is_some() {
@@ -405,7 +405,7 @@ impl LocalMemberState {
     fn configuration(
         &self,
         assignment: &MemberCatalogSnapshot,
-        wanted: AuroraEngineParameters,
+        wanted: AuroraMemberEffectiveParameters,
         listen: SocketAddr,
         upstream: Option<UpstreamSettings>,
     ) -> PostgresConfig {

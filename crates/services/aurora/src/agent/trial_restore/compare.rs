@@ -18,9 +18,9 @@ use crate::agent::trial_restore::range_checksums::{
     PageRangeChecksums, checksum, decide_first_page,
 };
 use crate::agent::trial_restore::scratch_pages::ScratchPageFile;
-use crate::agent::volume_copy::{PageRebuilder, RestoreLogRange, VolumeCopyError, blocking};
+use crate::agent::volume_copy::{ArchivePageRestorer, RestoreLogRange, VolumeCopyError, blocking};
 use crate::decide::trial_restore::{
-    TrialLogAvailability, TrialRestoreOutcome, VerifiedPages, decide_log,
+    TrialLogAvailability, TrialRestoreOutcome, TrialRestorePageCoverage, decide_log,
 };
 
 /// How long a trial restore waits for the volume's log to reach the archive, in addition to `aurora_backup_every_ms`.
@@ -77,7 +77,7 @@ async fn compare(
     let range = source.share.range.clone();
     let scratch = ScratchPageFile::new(folder, range, source.page_bytes, source.pages_max)?;
     let log = RestoreLogRange::up_to(volume.clone(), lsn, &runs);
-    let rebuild = PageRebuilder::open(host, image).await?;
+    let rebuild = ArchivePageRestorer::open(host, image).await?;
     let scratch = rebuild.fill(scratch, Some(log), |_, _| ready(Ok(())));
     let scratch = scratch.await?;
     let rebuilt = blocking(move || scratch.into_checksums()).await?;
@@ -92,7 +92,7 @@ async fn compare(
     }
     let pages = source.share.sums.len() as u64;
     let percent = (pages * 100 / source.volume_pages.max(1)).min(99);
-    Ok(TrialRestoreOutcome::Passed(VerifiedPages {
+    Ok(TrialRestoreOutcome::Passed(TrialRestorePageCoverage {
         lsn,
         pages,
         percent: (!source.share.is_complete()).then_some(percent),
@@ -139,12 +139,12 @@ async fn sample(
     })
 }
 
-type PageChecksums = Vec<(PageId, u64)>;
+type TrialRestorePageChecksums = Vec<(PageId, u64)>;
 
 /// The checksums of the next few pages; none at the end. Blocks.
 fn next_sums(
     mut source: SnapshotPageReader,
-) -> Result<(SnapshotPageReader, Option<PageChecksums>), VolumeCopyError> {
+) -> Result<(SnapshotPageReader, Option<TrialRestorePageChecksums>), VolumeCopyError> {
     let sums = source.next_pages()?.map(|pages| {
         let sums = pages.iter().map(|(page, bytes)| (*page, checksum(bytes)));
         sums.collect()

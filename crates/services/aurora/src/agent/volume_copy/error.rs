@@ -2,8 +2,8 @@
 
 use quorate_archive::ArchiveError;
 use quorate_control::CatalogError;
-use quorate_volume::image::PageImageFileError;
-use quorate_volume::redo_backup::{ArchivedRedoFileError, RedoSourceError};
+use quorate_volume::image::SnapshotPageFileError;
+use quorate_volume::redo_backup::{ArchivedRedoFileError, RedoBackupReadError};
 use quorate_volume::{PageIoError, VolumeOpenError};
 
 /// Why an attempt to copy a volume, for a snapshot, a restore or log archiving, failed. Its message is shown to users.
@@ -16,11 +16,11 @@ pub(in crate::agent) enum VolumeCopyError {
     #[error(transparent)]
     Open(#[from] VolumeOpenError),
     #[error(transparent)]
-    Part(#[from] PageImageFileError),
+    Part(#[from] SnapshotPageFileError),
     #[error(transparent)]
     Redo(#[from] ArchivedRedoFileError),
     #[error(transparent)]
-    Read(#[from] RedoSourceError),
+    Read(#[from] RedoBackupReadError),
     #[error("the archived log cannot be used: {0}")]
     Log(String),
     #[error("the archive is too far behind: {0} MiB of log are waiting")]
@@ -45,7 +45,7 @@ impl VolumeCopyError {
         matches!(
             self,
             VolumeCopyError::Archive(ArchiveError::NotFound { .. } | ArchiveError::Corrupt { .. })
-                | VolumeCopyError::Part(PageImageFileError::Damaged(_))
+                | VolumeCopyError::Part(SnapshotPageFileError::Damaged(_))
                 | VolumeCopyError::Redo(ArchivedRedoFileError::Damaged(_))
                 | VolumeCopyError::Log(_)
                 | VolumeCopyError::Manifest(_)

@@ -7,7 +7,7 @@ use quorate_base::UnixMillis;
 use quorate_cipher::ScratchFile;
 use quorate_rds::clusters::model::{ClusterRestoreSource, VolumeLogFileSeries};
 use quorate_volume::protocol::{Lsn, VolumeId};
-use quorate_volume::redo_backup::{RedoFileEntry, RedoFileReader};
+use quorate_volume::redo_backup::{ArchivedRedoEntry, RedoFileReader};
 
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::page_rebuild::RebuiltPageSink;
@@ -123,7 +123,7 @@ impl RestoreReplayProgress {
         let wanted = self.inspect(file, number)?;
         let mut log = RedoFileReader::new(file.reader())?;
         while let Some(entry) = log.next_entry()? {
-            let RedoFileEntry::Record(record) = entry else {
+            let ArchivedRedoEntry::Record(record) = entry else {
                 continue;
             };
             let lsn = record.header.lsn;
@@ -154,7 +154,7 @@ impl RestoreReplayProgress {
         }
         let mut wanted = None;
         while let Some(entry) = log.next_entry()? {
-            let RedoFileEntry::TimeMark(time_mark) = entry else {
+            let ArchivedRedoEntry::TimeMark(time_mark) = entry else {
                 continue;
             };
             self.read = Some(time_mark.lsn);
@@ -244,12 +244,12 @@ mod tests {
                 page: PageId(0),
                 change: PageChange::Mark,
             };
-            writer.put(&RedoFileEntry::Record(record)).unwrap();
+            writer.put(&ArchivedRedoEntry::Record(record)).unwrap();
             let time_mark = LsnTimestamp {
                 lsn: Lsn(lsn),
                 at: UnixMillis(lsn * 10),
             };
-            writer.put(&RedoFileEntry::TimeMark(time_mark)).unwrap();
+            writer.put(&ArchivedRedoEntry::TimeMark(time_mark)).unwrap();
         }
         writer.finish().unwrap()
     }

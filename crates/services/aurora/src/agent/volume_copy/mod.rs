@@ -22,5 +22,5 @@ pub(super) use error::VolumeCopyError;
 pub(super) use log_replay::RestoreLogRange;
 pub use manifest::move_manifest;
 pub(crate) use manifest::parts_of;
-pub(super) use page_rebuild::{PageRebuilder, RebuiltPageSink, blocking};
+pub(super) use page_rebuild::{ArchivePageRestorer, RebuiltPageSink, blocking};
 pub(super) use task_loop::run;

@@ -11,12 +11,12 @@ use quorate_base::Epoch;
 use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::{model, record_changes};
 use quorate_volume::protocol::{VolumeEpoch, VolumeId};
-use quorate_volume::{VolumeLayout, VolumeOpenOptions, VolumeReadView, WritableVolume};
+use quorate_volume::{VolumeOpenOptions, VolumeReadView, VolumeSegmentLayout, WritableVolume};
 
 use crate::agent::dependencies::AuroraAgentContext;
+use crate::agent::segment_locations::layout_of;
 use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
 use crate::agent::volume_copy::error::VolumeCopyError;
-use crate::agent::volume_layout::layout_of;
 
 /// The timeout for segments to learn which writes were acknowledged.
 const VIEW_WITHIN: Duration = Duration::from_secs(60);
@@ -39,7 +39,7 @@ impl Drop for AbortOnDrop {
 }
 
 impl AuroraAgentContext {
-    fn transfer_layout(&self, volume: &VolumeId) -> Result<VolumeLayout, VolumeCopyError> {
+    fn transfer_layout(&self, volume: &VolumeId) -> Result<VolumeSegmentLayout, VolumeCopyError> {
         let layout = layout_of(self.base.catalog.view(), volume)?;
         layout.ok_or(VolumeCopyError::Late("the volume is not placed"))
     }
@@ -132,7 +132,7 @@ impl AuroraAgentContext {
     fn follow(
         self: &Arc<Self>,
         volume: &VolumeId,
-        report: impl Fn(VolumeLayout) + Send + 'static,
+        report: impl Fn(VolumeSegmentLayout) + Send + 'static,
     ) -> AbortOnDrop {
         let host = self.clone();
         let volume = volume.clone();

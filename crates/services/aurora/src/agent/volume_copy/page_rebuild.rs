@@ -43,23 +43,23 @@ impl RebuiltPageSink for VolumePageImporter {
 }
 
 /// Rebuilds a volume's pages from a cluster snapshot, whose manifest it has already read.
-pub(in crate::agent) struct PageRebuilder<'a> {
+pub(in crate::agent) struct ArchivePageRestorer<'a> {
     archive: &'a Archive,
     /// The local scratch folder for the archive object that is being read.
     place: &'a Path,
     manifest: SnapshotManifest,
 }
 
-impl<'a> PageRebuilder<'a> {
+impl<'a> ArchivePageRestorer<'a> {
     pub(in crate::agent) async fn open(
         host: &'a AuroraAgentContext,
         image: &SnapshotArchiveLayout,
-    ) -> Result<PageRebuilder<'a>, VolumeCopyError> {
+    ) -> Result<ArchivePageRestorer<'a>, VolumeCopyError> {
         let archive = host.archive_or_error()?;
         let place = &host.config.transfers;
         let manifest =
             SnapshotManifest::decode(&archive.fetch_bytes(&image.manifest.parse()?).await?)?;
-        Ok(PageRebuilder {
+        Ok(ArchivePageRestorer {
             archive,
             place,
             manifest,

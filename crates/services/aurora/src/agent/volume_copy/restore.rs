@@ -18,7 +18,7 @@ use crate::agent::dependencies::AuroraAgentContext;
 use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::log_replay::RestoreLogRange;
-use crate::agent::volume_copy::page_rebuild::{PageRebuilder, blocking};
+use crate::agent::volume_copy::page_rebuild::{ArchivePageRestorer, blocking};
 use crate::agent::volume_copy::progress::VolumeCopyPurpose;
 
 /// The number of page batches that a volume restore copies between two progress reports.
@@ -135,7 +135,7 @@ impl VolumeRestoreAttempt<'_> {
         log: Option<RestoreLogRange<'_>>,
         attempt: &VolumeCopyAttempt,
     ) -> Result<(), VolumeCopyError> {
-        let rebuild = PageRebuilder::open(self.host, image).await?;
+        let rebuild = ArchivePageRestorer::open(self.host, image).await?;
         let groups = log.as_ref().map_or(0, |log| log.groups);
         let (sink, _following) = self.sink(attempt, rebuild.groups().max(groups)).await?;
         let progress = |done, total| self.host.note_progress(self.subject, self.run, done, total);

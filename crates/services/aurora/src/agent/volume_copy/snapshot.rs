@@ -16,7 +16,7 @@ use quorate_rds::clusters::model::{
 use quorate_rds::clusters::record_changes;
 use quorate_rds::events::snapshot_event;
 use quorate_rds::model::EventCategory;
-use quorate_volume::image::{PageImageFileError, PageImageFileWriter, SnapshotPageReader};
+use quorate_volume::image::{SnapshotPageFileError, SnapshotPageFileWriter, SnapshotPageReader};
 use quorate_volume::protocol::{PageId, VolumeId};
 use quorate_volume::{PageDevice, VolumeReadView};
 
@@ -176,12 +176,12 @@ fn read_parts(
             .map_err(|_| VolumeCopyError::Overruled)
     };
 
-    let mut open: Option<OpenPageFile> = None;
+    let mut open: Option<SnapshotPageScratchFile> = None;
     while let Some(pages) = source.next_pages()? {
         for (page, bytes) in pages {
             let part = match &mut open {
                 Some(part) => part,
-                None => open.insert(OpenPageFile::new(&place, page_bytes)?),
+                None => open.insert(SnapshotPageScratchFile::new(&place, page_bytes)?),
             };
             part.put(page, &bytes)?;
         }
@@ -196,15 +196,17 @@ fn read_parts(
 }
 
 /// A page file that is being written. It is deleted when dropped.
-struct OpenPageFile(PageImageFileWriter<BufWriter<ScratchFile>>);
+struct SnapshotPageScratchFile(SnapshotPageFileWriter<BufWriter<ScratchFile>>);
 
-impl OpenPageFile {
-    fn new(place: &Path, page_bytes: u32) -> Result<OpenPageFile, VolumeCopyError> {
+impl SnapshotPageScratchFile {
+    fn new(place: &Path, page_bytes: u32) -> Result<SnapshotPageScratchFile, VolumeCopyError> {
         let file = BufWriter::with_capacity(1 << 16, ScratchFile::new_in(place)?);
-        Ok(OpenPageFile(PageImageFileWriter::new(file, page_bytes)?))
+        Ok(SnapshotPageScratchFile(SnapshotPageFileWriter::new(
+            file, page_bytes,
+        )?))
     }
 
-    fn put(&mut self, page: PageId, bytes: &[u8]) -> Result<(), PageImageFileError> {
+    fn put(&mut self, page: PageId, bytes: &[u8]) -> Result<(), SnapshotPageFileError> {
         self.0.put(page, bytes)
     }
 

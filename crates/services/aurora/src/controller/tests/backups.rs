@@ -9,7 +9,7 @@ use quorate_rds::clusters::model::{
 };
 use quorate_rds::clusters::record_changes;
 use quorate_rds::model::SnapshotStatus;
-use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState};
+use quorate_rds::model::{DesiredInstanceState, InstanceMemberLifecycle};
 use quorate_volume::protocol::Lsn;
 
 use super::region::TestRegion;
@@ -314,7 +314,7 @@ async fn a_paused_writer_resumes_only_if_its_last_records_never_reach_the_archiv
                 writer.class = SERVERLESS_CLASS.into();
                 (writer.pause, writer.state, writer.since) = (
                     Some(AutoPauseState::Paused),
-                    CopyLifecycleState::Stopped,
+                    InstanceMemberLifecycle::Stopped,
                     ago(1),
                 );
             })

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_base::Epoch;
 use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::{ClusterStatus, QueuedClusterOperation};
-use quorate_rds::model::CopyLifecycleState;
+use quorate_rds::model::InstanceMemberLifecycle;
 
 use super::region::{REPLACE_AFTER_MS, TestRegion, node};
 
@@ -113,7 +113,10 @@ async fn endpoints_lead_away_from_a_reader_that_is_silent_and_it_moves_when_it_s
     let readers = region.endpoint("rds-cluster-ro:c").unwrap();
     assert_eq!(readers.targets, [address(3)]);
     let cluster = region.cluster().await.record;
-    assert_eq!(cluster.members["m2"].state, CopyLifecycleState::Building);
+    assert_eq!(
+        cluster.members["m2"].state,
+        InstanceMemberLifecycle::Building
+    );
     assert_eq!(cluster.epoch, Epoch(1), "the writer goes on");
 
     region.lose("b-1", REPLACE_AFTER_MS);

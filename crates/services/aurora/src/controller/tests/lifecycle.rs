@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_base::{Epoch, NodeId};
 use quorate_control::{Endpoint, StoredRecord, Txn};
 use quorate_rds::clusters::fixture::address;
-use quorate_rds::clusters::model::{Cluster, ClusterMemberRunIntent, ClusterStatus, VolumeRecord};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDeletionIntent, VolumeRecord};
 use quorate_rds::model::{DesiredInstanceState, InstanceStatus, PasswordVerifier};
 
 use super::region::{TestRegion, new_cluster, node};
@@ -88,7 +88,7 @@ async fn the_writer_hands_over_before_it_is_deleted() {
     let region = TestRegion::running(2).await;
     region
         .change(|cluster| {
-            cluster.members.get_mut("m1").unwrap().desired = ClusterMemberRunIntent::Deleted
+            cluster.members.get_mut("m1").unwrap().desired = MemberDeletionIntent::Deleted
         })
         .await;
     region.settle().await;
@@ -107,7 +107,7 @@ async fn the_last_member_leaves_its_data_to_the_next_one() {
     let region = TestRegion::running(1).await;
     region
         .change(|cluster| {
-            cluster.members.get_mut("m1").unwrap().desired = ClusterMemberRunIntent::Deleted
+            cluster.members.get_mut("m1").unwrap().desired = MemberDeletionIntent::Deleted
         })
         .await;
     region.settle().await;
@@ -131,7 +131,7 @@ async fn a_member_that_is_added_while_the_last_one_leaves_is_the_writer() {
     region
         .change(|cluster| {
             let last = cluster.members.get_mut("m1").unwrap();
-            last.desired = ClusterMemberRunIntent::Deleted;
+            last.desired = MemberDeletionIntent::Deleted;
             // The member's node has cleaned up the deleted member, and the controller has not polled since.
             last.node = None;
             last.address = None;
@@ -152,7 +152,7 @@ async fn a_deleted_cluster_goes_with_its_volume_and_endpoints() {
         .change(|cluster| {
             cluster.desired = DesiredInstanceState::Deleted;
             cluster.status = ClusterStatus::Deleting;
-            cluster.members.get_mut("m1").unwrap().desired = ClusterMemberRunIntent::Deleted;
+            cluster.members.get_mut("m1").unwrap().desired = MemberDeletionIntent::Deleted;
         })
         .await;
     region.settle().await;

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMemberRunIntent, ClusterStatus, QueuedClusterOperation,
+    Cluster, ClusterStatus, MemberDeletionIntent, QueuedClusterOperation,
 };
 use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{DesiredInstanceState, InstanceStatus};
@@ -107,7 +107,7 @@ impl RandomWalkState {
             RandomWalkAction::Delete(n) if cluster.desired == DesiredInstanceState::Running => {
                 let delete = |cluster: &mut Cluster| {
                     if let Some(member) = cluster.members.get_mut(MEMBERS[*n]) {
-                        member.desired = ClusterMemberRunIntent::Deleted;
+                        member.desired = MemberDeletionIntent::Deleted;
                         member.status = InstanceStatus::Deleting;
                     }
                 };
@@ -203,7 +203,7 @@ impl RandomWalkState {
             _ => assert_eq!(cluster.status, ClusterStatus::Available),
         }
         let members = || cluster.members.values();
-        assert!(members().all(|m| m.desired == ClusterMemberRunIntent::Running));
+        assert!(members().all(|m| m.desired == MemberDeletionIntent::Running));
         if cluster.desired == DesiredInstanceState::Running && !cluster.members.is_empty() {
             assert!(cluster.is_serving() && members().all(|m| cluster.runs(m)));
             assert!(members().all(|m| m.status == InstanceStatus::Available));

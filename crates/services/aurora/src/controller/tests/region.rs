@@ -10,16 +10,16 @@ use quorate_control::{
 };
 use quorate_rds::clusters::fixture;
 use quorate_rds::clusters::model::{
-    AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember, ClusterMemberRunIntent,
-    ClusterStatus, ProtectionGroup, SegmentHealth, SegmentReport, VolumeRecord, VolumeReport,
-    VolumeWriterReport,
+    AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember, ClusterStatus,
+    MemberDeletionIntent, ProtectionGroup, SegmentHealth, SegmentReport, VolumeRecord,
+    VolumeReport, VolumeWriterReport,
 };
 use quorate_rds::clusters::record_changes::{self, MemberAgentAtEpoch};
 use quorate_rds::controller::ControllerConfig;
 use quorate_rds::decide::storage::StorageAutoscalingTiming;
 use quorate_rds::events::RegionAccount;
 use quorate_rds::model::{
-    CopyLifecycleState, DesiredInstanceState, Event, HostEngineList, InstalledEngineVersion,
+    DesiredInstanceState, Event, HostEngineList, InstalledEngineVersion, InstanceMemberLifecycle,
     InstanceStatus,
 };
 use quorate_volume::protocol::{GroupIndex, Lsn, VolumeEpoch};
@@ -80,7 +80,7 @@ pub(super) fn new_cluster(members: u16) -> Cluster {
     for member in cluster.members.values_mut() {
         member.status = InstanceStatus::Creating;
         member.node = None;
-        member.state = CopyLifecycleState::Placed;
+        member.state = InstanceMemberLifecycle::Placed;
         member.address = None;
         member.following = None;
     }
@@ -97,7 +97,7 @@ pub(super) fn desire(
     cluster.desired = desired;
     cluster.status = status;
     let members = cluster.members.values_mut();
-    for member in members.filter(|m| m.desired == ClusterMemberRunIntent::Running) {
+    for member in members.filter(|m| m.desired == MemberDeletionIntent::Running) {
         member.status = of_members;
     }
 }
@@ -399,7 +399,7 @@ impl TestRegion {
             epoch: cluster.epoch,
             now: fixture::NOW,
         };
-        if member.desired == ClusterMemberRunIntent::Deleted {
+        if member.desired == MemberDeletionIntent::Deleted {
             return record_changes::member_cleaned_up(cluster, id, node);
         }
         if cluster.desired != DesiredInstanceState::Running {

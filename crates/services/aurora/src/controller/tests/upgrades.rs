@@ -3,7 +3,7 @@
 use quorate_rds::clusters::model::{Cluster, ClusterMajorUpgrade, ClusterSnapshot, ClusterStatus};
 use quorate_rds::clusters::record_changes::{self, MemberAgentAtEpoch};
 use quorate_rds::model::{
-    CopyLifecycleState, InstanceStatus, MajorUpgrade, MajorUpgradeStage, SnapshotStatus,
+    InstanceMemberLifecycle, InstanceStatus, MajorUpgrade, MajorUpgradeStage, SnapshotStatus,
 };
 
 use super::region::TestRegion;
@@ -128,7 +128,7 @@ async fn the_later_version_begins_with_the_next_epoch() {
     for member in after.members.values() {
         assert_eq!(
             (member.parameter_group.as_str(), member.state),
-            ("m17", CopyLifecycleState::Building)
+            ("m17", InstanceMemberLifecycle::Building)
         );
     }
     assert_eq!(record_changes::upgraded(&after, &at(after.epoch)), None);
@@ -161,11 +161,11 @@ async fn a_minor_upgrade_ends_when_the_members_have_restarted() {
 
 #[tokio::test]
 async fn an_upgrade_is_called_off_when_the_last_instance_is_deleted() {
-    use quorate_rds::clusters::model::ClusterMemberRunIntent;
+    use quorate_rds::clusters::model::MemberDeletionIntent;
     let region = region_with_upgrade().await;
     let delete = |cluster: &mut Cluster| {
         for member in cluster.members.values_mut() {
-            member.desired = ClusterMemberRunIntent::Deleted;
+            member.desired = MemberDeletionIntent::Deleted;
         }
     };
     region.change(delete).await;

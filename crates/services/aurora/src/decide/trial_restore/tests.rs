@@ -72,7 +72,7 @@ fn running(mut backup: ClusterContinuousBackup) -> ClusterContinuousBackup {
 }
 
 /// A test case's edit of the trial scheduler's inputs. The defaults describe an available cluster whose writer is in zone a.
-type TrialInputsEdit = fn(&mut TrialRestoreInputs<'_>);
+type TrialInputsEdit = fn(&mut TrialRestoreScheduleInputs<'_>);
 
 fn decide(
     backup: &ClusterContinuousBackup,
@@ -83,7 +83,7 @@ fn decide(
     let nodes = ['b', 'c', 'a'].map(node);
     let bases = [base("old", 105, 10), base("new", 150, 20)];
     let alive = alive.chars().map(node).collect();
-    let mut facts = TrialRestoreInputs {
+    let mut facts = TrialRestoreScheduleInputs {
         backup,
         bases: &bases,
         created_at: UnixMillis(0),
@@ -119,7 +119,7 @@ fn end(
 }
 
 fn passed(percent: Option<u64>) -> TrialRestoreOutcome {
-    TrialRestoreOutcome::Passed(VerifiedPages {
+    TrialRestoreOutcome::Passed(TrialRestorePageCoverage {
         lsn: Lsn(190),
         pages: 40,
         percent,

@@ -2,7 +2,7 @@
 
 use quorate_base::Epoch;
 use quorate_rds::clusters::fixture;
-use quorate_rds::model::CopyLifecycleState;
+use quorate_rds::model::InstanceMemberLifecycle;
 use quorate_volume::protocol::GroupIndex;
 
 use super::*;
@@ -81,7 +81,7 @@ fn a_reader_that_runs_goes_before_one_that_does_not_whatever_its_tier() {
     let mut cluster = fixture::cluster(3);
     let m2 = cluster.members.get_mut("m2").unwrap();
     m2.promotion_tier = 0;
-    m2.state = CopyLifecycleState::Building;
+    m2.state = InstanceMemberLifecycle::Building;
     assert_eq!(promoted(&decide(&cluster, "bc", false)), Some("m3"));
     assert_eq!(promoted(&decide(&cluster, "b", false)), Some("m2"));
 }
@@ -127,9 +127,9 @@ fn an_ordered_failover_goes_to_its_target_or_is_dropped() {
 #[test]
 fn a_writer_that_is_deleted_hands_over_while_there_is_somebody() {
     let mut cluster = fixture::cluster(2);
-    cluster.members.get_mut("m1").unwrap().desired = ClusterMemberRunIntent::Deleted;
+    cluster.members.get_mut("m1").unwrap().desired = MemberDeletionIntent::Deleted;
     assert_eq!(promoted(&decide(&cluster, "ab", false)), Some("m2"));
-    cluster.members.get_mut("m2").unwrap().desired = ClusterMemberRunIntent::Deleted;
+    cluster.members.get_mut("m2").unwrap().desired = MemberDeletionIntent::Deleted;
     assert_eq!(decide(&cluster, "ab", false), WriterDecision::Stay);
     assert_eq!(decide(&cluster, "b", false), WriterDecision::Stay);
 }
@@ -151,7 +151,7 @@ fn nobody_becomes_the_writer_of_a_volume_that_cannot_be_opened() {
     let mut without = fixture::cluster(2);
     without.writer = None;
     let mut deleted = fixture::cluster(2);
-    deleted.members.get_mut("m1").unwrap().desired = ClusterMemberRunIntent::Deleted;
+    deleted.members.get_mut("m1").unwrap().desired = MemberDeletionIntent::Deleted;
     let cases = [
         ("a writer that is silent", &lost, "b", false),
         ("the same without a reader", &alone, "b", false),

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use quorate_base::BoxedFuture;
 use quorate_control::Catalog;
 use quorate_region::transport::RpcClient;
-use quorate_region::{CertificateAuthority, InitialRegionLayout, ProcessIdentity};
+use quorate_region::{CertificateAuthority, InitialRegionLayout, ProcessTlsIdentity};
 
 use super::*;
 use crate::{AlarmNotifier, MetricHistoryClient};
@@ -59,7 +59,7 @@ async fn region() -> (CloudWatchRegion, Arc<FakeAlarmNotifier>) {
         nodes: Vec::new(),
     };
     let authority = CertificateAuthority::create(&map.region).unwrap();
-    let identity = ProcessIdentity::for_gateway(&authority, &map, "gateway-1").unwrap();
+    let identity = ProcessTlsIdentity::for_gateway(&authority, &map, "gateway-1").unwrap();
     let caller = Arc::new(RpcClient::new(&identity).unwrap());
     let catalog = Catalog::in_memory();
     catalog

@@ -5,7 +5,7 @@
 //! comes last.
 
 mod borrowed_json;
-mod fail_fast_params;
+mod fail_fast_validators;
 mod json_body;
 mod json_field_reader;
 mod parameter_path;
@@ -13,7 +13,7 @@ mod table_name;
 mod violations;
 
 pub(crate) use borrowed_json::BorrowedJsonValue;
-pub(crate) use fail_fast_params::{check, required, split_subresource_arn};
+pub(crate) use fail_fast_validators::{check, required, split_subresource_arn};
 pub(crate) use json_body::JsonRequestBody;
 pub(crate) use json_field_reader::JsonFields;
 pub(crate) use parameter_path::ParameterPath;

@@ -16,12 +16,12 @@ use crate::api::items::consumed_capacity::{CapacityUnits, ConsumedCapacity};
 use crate::api::usage_metrics::{READ_UNITS, UsageMetricScope, WRITE_UNITS};
 use crate::messages::{PartitionResponse, WriteRejection};
 use crate::model::{
-    GlobalSecondaryIndexSpec, IndexNumber, IndexStatus, Projection, TableBillingMode,
+    GsiCatalogDefinition, IndexNumber, IndexStatus, Projection, TableBillingMode,
     TableOrIndexThroughput, TableRecord,
 };
 use crate::routing::TableRoute;
 use crate::throttle::{
-    GatewayCapacityCache, ThroughputKind, ThroughputLimit, ThroughputLimitKey, UNIT,
+    GatewayPrefetchedCapacity, ThroughputKind, ThroughputLimitKey, ThroughputRateAndBurst, UNIT,
 };
 
 /// AWS's "5 minutes (300 seconds) of unused read and write capacity".
@@ -310,7 +310,7 @@ impl<'a> AdmissionCheck<'a> {
         };
         let estimate = estimate();
         let region = self.context.region;
-        let limits: &GatewayCapacityCache = &region.limits;
+        let limits: &GatewayPrefetchedCapacity = &region.limits;
         let name = &self.route.table.id;
         let passed = limits
             .admit(&region.calls, name, key, limit, estimate)
@@ -344,17 +344,17 @@ fn limit_of(
     billing: TableBillingMode,
     throughput: &TableOrIndexThroughput,
     side: ThroughputKind,
-) -> Option<ThroughputLimit> {
+) -> Option<ThroughputRateAndBurst> {
     let (provisioned, max) = match side {
         ThroughputKind::Read => (throughput.read, throughput.on_demand_read_max),
         ThroughputKind::Write => (throughput.write, throughput.on_demand_write_max),
     };
     match billing {
-        TableBillingMode::Provisioned => Some(ThroughputLimit {
+        TableBillingMode::Provisioned => Some(ThroughputRateAndBurst {
             rate: provisioned,
             burst_s: BURST_S,
         }),
-        TableBillingMode::PayPerRequest => max.map(|rate| ThroughputLimit {
+        TableBillingMode::PayPerRequest => max.map(|rate| ThroughputRateAndBurst {
             rate,
             burst_s: ON_DEMAND_BURST_S,
         }),
@@ -382,7 +382,7 @@ fn refusal(billing: TableBillingMode, index: IndexNumber) -> ApiError {
 }
 
 /// Whether the write may change a row of the index, as far as can be told without reading the stored item.
-fn may_change(record: &TableRecord, index: &GlobalSecondaryIndexSpec, op: &WriteOp) -> bool {
+fn may_change(record: &TableRecord, index: &GsiCatalogDefinition, op: &WriteOp) -> bool {
     let keyed = |name: &str| index.keys.iter().any(|key| key.name == name);
     match op {
         // Assume that a put changes the GSI only if the new item has the GSI's key. This is a heuristic: the replaced item may be

@@ -14,10 +14,10 @@ use crate::api::error::ApiError;
 use crate::api::items::batch_budget::BatchGetSizeBudget;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
 use crate::api::items::get::{freshness, projection};
-use crate::api::items::input::{BatchGetInput, BatchGetKeysInput, read};
 use crate::api::items::read_source::check_paths;
+use crate::api::items::request_bodies::{BatchGetInput, BatchGetKeysInput, read};
 use crate::api::items::response::{body, item_value};
-use crate::api::items::{admission, table_lookup, validation};
+use crate::api::items::{admission, table_independent_validation, table_lookup};
 use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::model::IndexNumber;
 use crate::routing::{PartitionCallError, TableHashPosition, TableRoute};
@@ -43,7 +43,7 @@ pub(crate) async fn batch_get_item(
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     let input: BatchGetInput = read(bytes)?;
-    validation::batch_get(&input)?;
+    table_independent_validation::batch_get(&input)?;
     let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let requested = input.request_items.unwrap_or_default();
     let count: usize = requested
@@ -87,7 +87,7 @@ fn part(
     text: &str,
     input: BatchGetKeysInput,
 ) -> Result<BatchGetTableRequest, ApiError> {
-    let name = validation::table_name(context, Some(text))?;
+    let name = table_independent_validation::table_name(context, Some(text))?;
     let projection = projection(
         input.projection_expression.as_deref(),
         input.attributes_to_get.as_deref(),

@@ -11,10 +11,10 @@ use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::batch_get::duplicates;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, ConsumedCapacity};
-use crate::api::items::input::{BatchWriteInput, WriteRequestInput, read};
+use crate::api::items::request_bodies::{BatchWriteInput, WriteRequestInput, read};
 use crate::api::items::response::{body, collection_metrics, item_value, refused_write};
 use crate::api::items::write::{check_against, consumed};
-use crate::api::items::{admission, table_lookup, validation};
+use crate::api::items::{admission, table_independent_validation, table_lookup};
 use crate::messages::{PartitionResponse, PartitionRpcOperation, WriteRejection};
 use crate::routing::{PartitionCallError, TableHashPosition};
 
@@ -44,7 +44,7 @@ pub(crate) async fn batch_write_item(
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     let input: BatchWriteInput = read(bytes)?;
-    validation::batch_write(&input)?;
+    table_independent_validation::batch_write(&input)?;
     let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let sized = input.return_item_collection_metrics.as_deref() == Some("SIZE");
     let requested = input.request_items.unwrap_or_default();
@@ -57,7 +57,7 @@ pub(crate) async fn batch_write_item(
     let mut parts = Vec::new();
     let mut writes = Vec::new();
     for (text, requests) in requested {
-        let name = validation::table_name(context, Some(&text))?.to_owned();
+        let name = table_independent_validation::table_name(context, Some(&text))?.to_owned();
         let route = table_lookup::table(context, &name)?;
         for request in requests {
             let one = one(&route, &name, parts.len(), request)?;

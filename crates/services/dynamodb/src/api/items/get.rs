@@ -13,10 +13,10 @@ use quorate_dynamo_lang::{Item, Placeholders, Projection};
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
-use crate::api::items::input::{AttributeNamePlaceholders, GetItemInput, read};
 use crate::api::items::read_source::check_paths;
+use crate::api::items::request_bodies::{AttributeNamePlaceholders, GetItemInput, read};
 use crate::api::items::response::body;
-use crate::api::items::{admission, table_lookup, validation};
+use crate::api::items::{admission, table_independent_validation, table_lookup};
 use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::model::IndexNumber;
 use crate::routing::{PartitionCallError, TableHashPosition};
@@ -38,8 +38,8 @@ pub(crate) async fn get_item(
         Some(input) => *input,
         None => read(bytes)?,
     };
-    validation::get(&input)?;
-    let name = validation::table_name(context, input.table_name.as_deref())?;
+    table_independent_validation::get(&input)?;
+    let name = table_independent_validation::table_name(context, input.table_name.as_deref())?;
     let projection = projection(
         input.projection_expression.as_deref(),
         input.attributes_to_get.as_deref(),

@@ -57,7 +57,7 @@ pub(crate) fn integer<'de, D: Deserializer<'de>>(from: D) -> Result<Option<i64>,
 
 #[cfg(test)]
 mod tests {
-    use crate::api::items::input::{QueryOrScanInput, read};
+    use crate::api::items::request_bodies::{QueryOrScanInput, read};
 
     #[test]
     fn integers_have_32_bits_and_no_fraction() {

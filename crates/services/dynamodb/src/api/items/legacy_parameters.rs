@@ -10,11 +10,11 @@ use quorate_dynamo_lang::{AttributeValue, Condition, KeyCondition, ParsedUpdate}
 
 use crate::api::constraints::{ConstraintViolations, ParameterPath};
 use crate::api::error::ApiError;
-use crate::api::items::input::{
+use crate::api::items::request_bodies::{
     AttributeUpdateInput, LegacyConditionInput, LegacyExpectedInput, QueryOrScanInput,
     SingleItemWriteInput,
 };
-use quorate_dynamo_lang::json::JsonAttributeValueField;
+use quorate_dynamo_lang::json::WireAttributeValue;
 
 const OPERATORS: &[&str] = &[
     "IN",
@@ -210,6 +210,6 @@ fn comparison_operator(
     })
 }
 
-fn values(values: Vec<JsonAttributeValueField>) -> Vec<AttributeValue> {
+fn values(values: Vec<WireAttributeValue>) -> Vec<AttributeValue> {
     values.into_iter().map(|value| value.0).collect()
 }

@@ -13,12 +13,14 @@ use quorate_dynamo_lang::{
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
-use crate::api::items::input::{QueryOrScanInput, read};
 use crate::api::items::read_source::QueryOrScanSource;
+use crate::api::items::request_bodies::{QueryOrScanInput, read};
 use crate::api::items::response::body;
 use crate::api::items::result_page::{QueryOrScanPage, ResultPageReader};
 use crate::api::items::selection::{AttributeSelection, selection};
-use crate::api::items::{admission, legacy_parameters, start_key, table_lookup, validation};
+use crate::api::items::{
+    admission, legacy_parameters, start_key, table_independent_validation, table_lookup,
+};
 use crate::messages::ReadConsistency;
 use crate::model::HashRange;
 
@@ -47,9 +49,9 @@ pub(crate) async fn query(
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     let mut input: QueryOrScanInput = read(bytes)?;
-    validation::search(&input)?;
+    table_independent_validation::search(&input)?;
     let text = input.table_name.take();
-    let name = validation::table_name(context, text.as_deref())?;
+    let name = table_independent_validation::table_name(context, text.as_deref())?;
     let mut parsed = parse(&mut input, QueryOrScan::Query)?;
     if input.key_conditions.is_none() && input.key_condition_expression.is_none() {
         return Err(ApiError::validation(
@@ -103,9 +105,9 @@ pub(crate) async fn query(
 
 pub(crate) async fn scan(context: &RequestContext<'_>, bytes: &Bytes) -> Result<Vec<u8>, ApiError> {
     let mut input: QueryOrScanInput = read(bytes)?;
-    validation::search(&input)?;
+    table_independent_validation::search(&input)?;
     let text = input.table_name.take();
-    let name = validation::table_name(context, text.as_deref())?;
+    let name = table_independent_validation::table_name(context, text.as_deref())?;
     let segment = segment(&input)?;
     let parsed = parse(&mut input, QueryOrScan::Scan)?;
     parsed.placeholders.all_used()?;

@@ -3,8 +3,8 @@
 use quorate_dynamo_lang::Projection as Paths;
 
 use crate::api::error::ApiError;
-use crate::api::items::input::QueryOrScanInput;
 use crate::api::items::read_source::{QueryOrScanSource, ReadSourceKind};
+use crate::api::items::request_bodies::QueryOrScanInput;
 use crate::model::Projection;
 
 /// The attributes that a query or scan returns.

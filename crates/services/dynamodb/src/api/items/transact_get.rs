@@ -21,10 +21,12 @@ use crate::api::items::consumed_capacity::{
     CapacityDetailLevel, CapacityKind, CapacityUnits, ConsumedCapacity,
 };
 use crate::api::items::get::projection;
-use crate::api::items::input::{GetItemInput, TransactGetInput, TransactGetItemInput, read};
 use crate::api::items::read_source::check_paths;
+use crate::api::items::request_bodies::{
+    GetItemInput, TransactGetInput, TransactGetItemInput, read,
+};
 use crate::api::items::response::body;
-use crate::api::items::{admission, table_lookup, validation};
+use crate::api::items::{admission, table_independent_validation, table_lookup};
 use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::model::IndexNumber;
 use crate::routing::{PartitionCallError, TableHashPosition};
@@ -62,7 +64,7 @@ pub(crate) struct PlannedTransactGet {
 
 /// One item that `TransactGetItems` has read, with its size and version.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct TransactGetItem {
+pub(crate) struct TransactGetItemResult {
     pub(crate) item: Option<Item>,
     pub(crate) bytes: u64,
     version: u64,
@@ -73,7 +75,7 @@ pub(crate) async fn transact_get_items(
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     let input: TransactGetInput = read(bytes)?;
-    validation::transact_get(&input)?;
+    table_independent_validation::transact_get(&input)?;
     let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let wanted = plan(context, input.transact_items.unwrap_or_default())?;
     check_distinct(&wanted)?;
@@ -132,7 +134,7 @@ fn plan(
             None,
             &get.expression_attribute_names,
         )?;
-        let name = validation::table_name(context, get.table_name.as_deref())?;
+        let name = table_independent_validation::table_name(context, get.table_name.as_deref())?;
         requested.push((name, projection));
     }
     let schemas = requested
@@ -172,7 +174,7 @@ fn plan(
 pub(crate) async fn snapshot(
     context: &RequestContext<'_>,
     wanted: &[PlannedTransactGet],
-) -> Result<Vec<TransactGetItem>, ApiError> {
+) -> Result<Vec<TransactGetItemResult>, ApiError> {
     let tables = wanted.iter();
     let tables = tables.map(|one| table_lookup::table(context, &one.position.table));
     let tables = tables.collect::<Result<Vec<_>, _>>()?;
@@ -197,7 +199,7 @@ pub(crate) async fn snapshot(
 async fn unchanged(
     context: &RequestContext<'_>,
     wanted: &[PlannedTransactGet],
-) -> Result<Vec<TransactGetItem>, ApiError> {
+) -> Result<Vec<TransactGetItemResult>, ApiError> {
     let mut before = read_all(context, wanted).await?;
     for _ in 1..ROUNDS_MAX {
         let after = read_all(context, wanted).await?;
@@ -233,7 +235,7 @@ async fn unchanged(
 async fn read_all(
     context: &RequestContext<'_>,
     wanted: &[PlannedTransactGet],
-) -> Result<Vec<TransactGetItem>, ApiError> {
+) -> Result<Vec<TransactGetItemResult>, ApiError> {
     let mut under_way = JoinSet::new();
     for (place, one) in wanted.iter().enumerate() {
         let calls = context.region.calls.clone();
@@ -245,7 +247,7 @@ async fn read_all(
         };
         under_way.spawn(async move { (place, calls.read(&to, ReadConsistency::Strong, op).await) });
     }
-    let mut found: Vec<Option<TransactGetItem>> = vec![None; wanted.len()];
+    let mut found: Vec<Option<TransactGetItemResult>> = vec![None; wanted.len()];
     while let Some(joined) = under_way.join_next().await {
         let (place, answer) =
             joined.map_err(|_| ApiError::internal("A read in the transaction was interrupted"))?;
@@ -257,12 +259,12 @@ async fn read_all(
         else {
             return Err(PartitionCallError::unexpected().into());
         };
-        found[place] = Some(TransactGetItem {
+        found[place] = Some(TransactGetItemResult {
             item,
             bytes,
             version,
         });
     }
-    let all: Option<Vec<TransactGetItem>> = found.into_iter().collect();
+    let all: Option<Vec<TransactGetItemResult>> = found.into_iter().collect();
     all.ok_or_else(|| ApiError::internal("A read of the transaction has no answer"))
 }

@@ -22,14 +22,14 @@ use crate::api::items::consumed_capacity::{
     CapacityDetailLevel, CapacityKind, CapacityUnits, ConsumedCapacity,
 };
 use crate::api::items::get;
-use crate::api::items::input::{
+use crate::api::items::request_bodies::{
     SingleItemWriteInput, TransactWriteInput, TransactWriteItemInput, read,
 };
 use crate::api::items::request_fingerprint::request_token;
 use crate::api::items::response::{body, collection_metrics};
 use crate::api::items::transaction_coordinator::{self, TransactionAction};
 use crate::api::items::write::{ItemWriteKind, check_against, check_values, consumed, write_op};
-use crate::api::items::{table_lookup, validation};
+use crate::api::items::{table_independent_validation, table_lookup};
 use crate::messages::ReadConsistency;
 use crate::model::{TableNumberCounters, TableRecord, TableStatus};
 use crate::routing::TableRoute;
@@ -54,7 +54,7 @@ struct TransactWriteOutput {
 }
 
 /// One action of a `TransactWriteItems` request, with its table.
-pub(crate) struct PlannedTransactWrite {
+pub(crate) struct PlannedTransactWriteAction {
     pub(crate) table: Arc<TableRoute>,
     pub(crate) key: Item,
     pub(crate) action: TransactionAction,
@@ -65,7 +65,7 @@ pub(crate) async fn transact_write_items(
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     let input: TransactWriteInput = read(bytes)?;
-    validation::transact_write(&input)?;
+    table_independent_validation::transact_write(&input)?;
     let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let sized = input.return_item_collection_metrics.as_deref() == Some("SIZE");
     let planned = plan(context, input.transact_items.unwrap_or_default())?;
@@ -126,7 +126,7 @@ impl From<Vec<ItemWriteResponse>> for TransactWriteResult {
 /// Reserves capacity for all of a transaction's actions under the throughput limits, or for none.
 pub(crate) async fn admit(
     context: &RequestContext<'_>,
-    planned: &[PlannedTransactWrite],
+    planned: &[PlannedTransactWriteAction],
 ) -> Result<Vec<CapacityReservation>, ApiError> {
     let requested = planned.iter();
     let requested = requested.map(|one| admission::write(context, &one.table, &one.action.write));
@@ -139,7 +139,7 @@ pub(crate) async fn admit(
 /// Also `IdempotentParameterMismatchException` and `TransactionInProgressException`.
 pub(crate) async fn execute(
     context: &RequestContext<'_>,
-    planned: &[PlannedTransactWrite],
+    planned: &[PlannedTransactWriteAction],
     token: Option<&IdempotencyToken>,
 ) -> Result<TransactWriteResult, ApiError> {
     ensure_ledger(context).await?;
@@ -172,7 +172,7 @@ pub(crate) async fn execute(
 /// Handles a cancellation, whose cause may be a duplicate request that holds or has used the same token.
 async fn settle_cancelled(
     context: &RequestContext<'_>,
-    planned: &[PlannedTransactWrite],
+    planned: &[PlannedTransactWriteAction],
     token: &IdempotencyToken,
     e: ApiError,
 ) -> Result<TransactWriteResult, ApiError> {
@@ -236,7 +236,7 @@ async fn used(
 /// Answers the idempotent replay of a transaction. Fails if its token was used for a different request.
 async fn repeated(
     context: &RequestContext<'_>,
-    planned: &[PlannedTransactWrite],
+    planned: &[PlannedTransactWriteAction],
     earlier: &Item,
     token: &IdempotencyToken,
 ) -> Result<TransactWriteResult, ApiError> {
@@ -280,7 +280,7 @@ fn parse<'t>(
 ) -> Result<ParsedTransactAction<'t>, ApiError> {
     let show_old = input.return_values_on_condition_check_failure.as_deref() == Some("ALL_OLD");
     Ok(ParsedTransactAction {
-        table: validation::table_name(context, table)?,
+        table: table_independent_validation::table_name(context, table)?,
         write: write_op(verb, input)?,
         show_old,
     })
@@ -291,7 +291,7 @@ fn parse<'t>(
 fn plan(
     context: &RequestContext<'_>,
     items: Vec<TransactWriteItemInput>,
-) -> Result<Vec<PlannedTransactWrite>, ApiError> {
+) -> Result<Vec<PlannedTransactWriteAction>, ApiError> {
     let mut given = items
         .into_iter()
         .map(only_one)
@@ -348,12 +348,12 @@ fn only_one(
 fn place(
     one: ParsedTransactAction<'_>,
     table: Arc<TableRoute>,
-) -> Result<PlannedTransactWrite, ApiError> {
+) -> Result<PlannedTransactWriteAction, ApiError> {
     let schema = table.table.record.schema();
     check_against(&table.table.record, &schema, &one.write)?;
     let key = schema.key_of(one.write.key());
     let position = table_lookup::of_key(one.table, &schema, &key)?;
-    Ok(PlannedTransactWrite {
+    Ok(PlannedTransactWriteAction {
         table,
         key,
         action: TransactionAction {
@@ -365,10 +365,10 @@ fn place(
 }
 
 /// Checks the constraints on the transaction as a whole.
-pub(crate) fn check_together(planned: &[PlannedTransactWrite]) -> Result<(), ApiError> {
+pub(crate) fn check_together(planned: &[PlannedTransactWriteAction]) -> Result<(), ApiError> {
     let mut bytes = 0;
     for (at, one) in planned.iter().enumerate() {
-        let same = |other: &PlannedTransactWrite| {
+        let same = |other: &PlannedTransactWriteAction| {
             other.action.position.table == one.action.position.table && other.key == one.key
         };
         if planned[..at].iter().any(same) {
@@ -390,7 +390,7 @@ pub(crate) fn check_together(planned: &[PlannedTransactWrite]) -> Result<(), Api
 }
 
 fn answer(
-    planned: &[PlannedTransactWrite],
+    planned: &[PlannedTransactWriteAction],
     executed: &TransactWriteResult,
     report: CapacityDetailLevel,
     sized: bool,

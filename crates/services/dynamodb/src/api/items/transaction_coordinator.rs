@@ -3,7 +3,7 @@
 //!
 //! Invariants
 //! - Nobody but this coordinator asks to commit its transaction, and only after every partition has prepared it.
-//! - An undecided transaction is aborted, by this coordinator or, when it is gone, by the partitions (`host::transactions`).
+//! - An undecided transaction is aborted, by this coordinator or, when it is gone, by the partitions (`host::transaction_participant`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

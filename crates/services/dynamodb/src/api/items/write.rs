@@ -14,10 +14,10 @@ use quorate_dynamo_store::{ItemWriteResponse, WriteOp};
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
-use crate::api::items::input::{SingleItemWriteInput, read};
 use crate::api::items::read_source::check_paths;
+use crate::api::items::request_bodies::{SingleItemWriteInput, read};
 use crate::api::items::response::{body, collection_metrics, refused_write};
-use crate::api::items::{admission, legacy_parameters, table_lookup, validation};
+use crate::api::items::{admission, legacy_parameters, table_independent_validation, table_lookup};
 use crate::messages::{PartitionResponse, PartitionRpcOperation};
 use crate::model::{IndexNumber, TableRecord};
 use crate::routing::PartitionCallError;
@@ -79,9 +79,9 @@ async fn write_item(
     verb: ItemWriteKind,
 ) -> Result<Vec<u8>, ApiError> {
     let mut input: SingleItemWriteInput = read(bytes)?;
-    validation::write(&input, verb == ItemWriteKind::Put)?;
+    table_independent_validation::write(&input, verb == ItemWriteKind::Put)?;
     let text = input.table_name.take();
-    let name = validation::table_name(context, text.as_deref())?;
+    let name = table_independent_validation::table_name(context, text.as_deref())?;
     let returned = returned(verb, input.return_values.as_deref())?;
     let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let metrics = input.return_item_collection_metrics.as_deref() == Some("SIZE");

@@ -17,7 +17,7 @@ use crate::api::error::ApiError;
 use crate::api::items::admission::{self, CapacityReservation};
 use crate::api::items::cancellation::code;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
-use crate::api::items::input::read;
+use crate::api::items::request_bodies::read;
 use crate::api::items::response::{body, item_value};
 use crate::api::items::write::consumed;
 use crate::api::items::{get, table_lookup};

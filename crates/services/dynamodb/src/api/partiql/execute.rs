@@ -11,7 +11,7 @@ use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::admission;
 use crate::api::items::consumed_capacity::CapacityDetailLevel;
-use crate::api::items::input::read;
+use crate::api::items::request_bodies::read;
 use crate::api::items::response::body;
 use crate::api::items::write::consumed;
 use crate::api::partiql::input::{ExecuteStatementInput, shows_old, values};

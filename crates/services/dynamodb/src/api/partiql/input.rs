@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use quorate_dynamo_lang::AttributeValue;
-use quorate_dynamo_lang::json::JsonAttributeValueField;
+use quorate_dynamo_lang::json::WireAttributeValue;
 use quorate_dynamo_lang::partiql::STATEMENT_CHARS_MAX;
 
 use crate::api::constraints::{ConstraintViolations, ParameterPath};
@@ -27,7 +27,7 @@ const ON_FAILURE: &[&str] = &["ALL_OLD", "NONE"];
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(super) struct ExecuteStatementInput {
     pub(super) statement: Option<String>,
-    pub(super) parameters: Option<Vec<JsonAttributeValueField>>,
+    pub(super) parameters: Option<Vec<WireAttributeValue>>,
     pub(super) consistent_read: Option<bool>,
     pub(super) next_token: Option<String>,
     #[serde(default, deserialize_with = "integer")]
@@ -59,7 +59,7 @@ pub(super) struct BatchExecuteInput {
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(super) struct TransactionStatementInput {
     pub(super) statement: Option<String>,
-    pub(super) parameters: Option<Vec<JsonAttributeValueField>>,
+    pub(super) parameters: Option<Vec<WireAttributeValue>>,
     pub(super) return_values_on_condition_check_failure: Option<String>,
 }
 
@@ -73,11 +73,9 @@ pub(super) struct ExecuteTransactionInput {
 }
 
 /// Converts a PartiQL statement's parameters, the values of its `?` placeholders.
-pub(super) fn values(parameters: Option<Vec<JsonAttributeValueField>>) -> Vec<AttributeValue> {
+pub(super) fn values(parameters: Option<Vec<WireAttributeValue>>) -> Vec<AttributeValue> {
     let parameters = parameters.into_iter().flatten();
-    parameters
-        .map(|JsonAttributeValueField(value)| value)
-        .collect()
+    parameters.map(|WireAttributeValue(value)| value).collect()
 }
 
 /// Whether `ReturnValuesOnConditionCheckFailure` asks for the stored item in the error of a failed condition.
@@ -209,7 +207,7 @@ fn on_failure(violations: &mut ConstraintViolations, at: &ParameterPath<'_>, wor
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::items::input::read;
+    use crate::api::items::request_bodies::read;
 
     fn refusal(body: &str) -> String {
         let input: ExecuteStatementInput = read(body.as_bytes()).unwrap();

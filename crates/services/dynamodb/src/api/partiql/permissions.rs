@@ -10,7 +10,7 @@ use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::input::read;
+use crate::api::items::request_bodies::read;
 use crate::api::partiql::input::{
     BatchExecuteInput, ExecuteStatementInput, ExecuteTransactionInput, values,
 };

@@ -14,12 +14,14 @@ use crate::api::items::cancellation::{CancellationReasons, cancel_for};
 use crate::api::items::consumed_capacity::{
     CapacityDetailLevel, CapacityKind, CapacityUnits, ConsumedCapacity,
 };
-use crate::api::items::input::read;
+use crate::api::items::request_bodies::read;
 use crate::api::items::request_fingerprint::request_token;
 use crate::api::items::response::{body, item_value};
 use crate::api::items::table_lookup;
 use crate::api::items::transact_get::{PlannedTransactGet, check_distinct, snapshot};
-use crate::api::items::transact_write::{PlannedTransactWrite, admit, check_together, execute};
+use crate::api::items::transact_write::{
+    PlannedTransactWriteAction, admit, check_together, execute,
+};
 use crate::api::items::transaction_coordinator::TransactionAction;
 use crate::api::partiql::input::{ExecuteTransactionInput, shows_old, values};
 use crate::api::partiql::select::one_item;
@@ -167,7 +169,7 @@ async fn write_all(
     report: CapacityDetailLevel,
 ) -> Result<Vec<u8>, ApiError> {
     let mut reasons = CancellationReasons::new();
-    let mut planned: Vec<PlannedTransactWrite> = Vec::new();
+    let mut planned: Vec<PlannedTransactWriteAction> = Vec::new();
     let mut inserts = Vec::new();
     for member in members {
         let show_old = member.show_old;
@@ -181,7 +183,7 @@ async fn write_all(
         reasons.push(match write {
             Ok(write) => {
                 inserts.push(write.inserts);
-                planned.push(PlannedTransactWrite {
+                planned.push(PlannedTransactWriteAction {
                     table: write.table,
                     key: write.key,
                     action: TransactionAction {

@@ -13,12 +13,12 @@ use quorate_wire::call_permissions::{RequiredContextLevel, RequiredPermission};
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::get::projection;
-use crate::api::items::input::{
+use crate::api::items::query_and_scan::key_condition;
+use crate::api::items::read_source::QueryOrScanSource;
+use crate::api::items::request_bodies::{
     BatchGetInput, BatchWriteInput, GetItemInput, QueryOrScanInput, SingleItemWriteInput,
     TransactGetInput, TransactWriteInput, read,
 };
-use crate::api::items::query_and_scan::key_condition;
-use crate::api::items::read_source::QueryOrScanSource;
 use crate::api::model::Op;
 use crate::api::partiql;
 use crate::api::permissions::{IamConditionInputs, IamTableAccess, tables};

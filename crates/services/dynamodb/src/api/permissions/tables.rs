@@ -15,7 +15,7 @@ use quorate_wire::call_permissions::with_tagging;
 use super::kms::{TableEncryptionContext, with_item_needs};
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::input::read;
+use crate::api::items::request_bodies::read;
 use crate::api::model::{Op, member as m};
 use crate::api::streams::iterated_stream;
 

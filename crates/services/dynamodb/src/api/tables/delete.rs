@@ -62,7 +62,7 @@ fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
     if table.deletion_protection {
         return Err(protected());
     }
-    let busy = |index: &crate::model::GlobalSecondaryIndexSpec| index.status != IndexStatus::Active;
+    let busy = |index: &crate::model::GsiCatalogDefinition| index.status != IndexStatus::Active;
     if table.global_indexes.iter().any(busy) {
         return Err(ApiError::in_use(
             "Cannot delete table while indexes are being created, updated, or deleted.",

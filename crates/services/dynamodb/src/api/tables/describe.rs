@@ -10,7 +10,7 @@ use crate::api::streams::{label, stream_arn, view_name};
 use crate::api::tables::replicas;
 use crate::api::tables::validation::{ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE};
 use crate::model::{
-    DAY_MS, GlobalSecondaryIndexSpec, IndexNumber, IndexStatus, KeyRole, KeySchemaEntry,
+    DAY_MS, GsiCatalogDefinition, IndexNumber, IndexStatus, KeyRole, KeySchemaEntry,
     LocalSecondaryIndexSpec, NewTableDataSource, Projection, TableBillingMode, TableClass,
     TableOrIndexThroughput, TableRecord, TableStatus,
 };
@@ -200,7 +200,7 @@ fn global(
     context: &RequestContext<'_>,
     arn: &str,
     table: &TableRecord,
-    index: &GlobalSecondaryIndexSpec,
+    index: &GsiCatalogDefinition,
 ) -> Value {
     let (items, bytes) = figures(context, table, index.number);
     let status = match index.status {

@@ -55,8 +55,8 @@ fn table(status: TableStatus) -> TableRecord {
     }
 }
 
-fn index(number: u16, status: IndexStatus) -> GlobalSecondaryIndexSpec {
-    GlobalSecondaryIndexSpec {
+fn index(number: u16, status: IndexStatus) -> GsiCatalogDefinition {
+    GsiCatalogDefinition {
         number: IndexNumber(number),
         name: format!("index{number}"),
         keys: vec![key(&format!("k{number}"), KeyRole::Hash)],
@@ -148,7 +148,7 @@ impl ControllerFixture {
         self.table().unwrap().record.status
     }
 
-    fn index(&self) -> GlobalSecondaryIndexSpec {
+    fn index(&self) -> GsiCatalogDefinition {
         self.table().unwrap().record.global_indexes[0].clone()
     }
 }

@@ -8,7 +8,7 @@ use super::monitor_reconciler::seen;
 use crate::agent::dead_or_busy::ServerDeathEvidence;
 use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::decide::failover::{ONLY_VOTES, may_start_election, quorum};
+use crate::decide::non_sentinel_failover::{ONLY_VOTES, may_start_election, quorum};
 use crate::model::{Cache, Shard, ShardNumber};
 
 impl SharedAgentContext {

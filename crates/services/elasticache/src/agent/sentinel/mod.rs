@@ -5,8 +5,8 @@
 
 mod down_after;
 mod monitor_reconciler;
-mod peers;
+mod peer_queries;
 mod process;
-mod replica_fencing;
+mod replica_ack_fencing;
 
 pub(crate) use monitor_reconciler::run_sentinels;

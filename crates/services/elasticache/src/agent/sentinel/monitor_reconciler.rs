@@ -18,8 +18,8 @@ use quorate_engines::sentinel::{
 use crate::agent::dependencies::SharedAgentContext;
 use crate::agent::election_recording::ElectedPrimary;
 use crate::agent::reconcile_loop::ReconcileError;
-use crate::agent::sentinel::peers::introduce;
-use crate::decide::failover::{needs_primary_address, primary_to_watch, quorum};
+use crate::agent::sentinel::peer_queries::introduce;
+use crate::decide::non_sentinel_failover::{needs_primary_address, primary_to_watch, quorum};
 use crate::model::{Cache, CacheRunIntent, SentinelCacheView, Shard, ShardNumber};
 
 /// The longest interval between polls of the Sentinel. It pushes election events itself.

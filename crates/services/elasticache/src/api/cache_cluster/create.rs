@@ -2,17 +2,17 @@
 
 use quorate_base::ZoneName;
 
-use crate::api::cache::{
-    CacheClusterRef, CacheInventory, NewCachePlan, NewShardPlan, new_settings, restore_source,
-    write_new, zones_of,
-};
 use crate::api::cache_cluster::xml;
 use crate::api::engines::{self, AvailableEngines};
 use crate::api::replication_group::add_replica;
+use crate::api::shared_cache_logic::{
+    CacheClusterRef, CacheInventory, NewCachePlan, NewCacheShardPlan, new_settings, restore_source,
+    write_new, zones_of,
+};
 use crate::api::{
     ElastiCacheError, Reply, RequestContext, Result, invalid, refused, tags, validation,
 };
-use crate::model::{CacheEngine, CacheKind};
+use crate::model::{CacheApiResourceKind, CacheEngine};
 
 /// The most nodes in a Memcached cluster.
 pub(super) const NODES_MAX: i64 = 40;
@@ -41,8 +41,8 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
         return Err(ElastiCacheError::SnapshotNotSupported);
     }
     let kind = match engine {
-        CacheEngine::Memcached => CacheKind::Memcached,
-        CacheEngine::Redis | CacheEngine::Valkey => CacheKind::LoneNode,
+        CacheEngine::Memcached => CacheApiResourceKind::Memcached,
+        CacheEngine::Redis | CacheEngine::Valkey => CacheApiResourceKind::LoneNode,
     };
     let mut settings = new_settings(context, (kind, engine), base, false).await?;
     if engine == CacheEngine::Memcached && settings.snapshot_retention_days > 0 {
@@ -60,7 +60,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let plan = NewCachePlan {
         kind,
         settings,
-        shards: vec![NewShardPlan {
+        shards: vec![NewCacheShardPlan {
             slots: Vec::new(),
             zones: (0..usize::from(nodes))
                 .map(|at| zones.get(at).cloned())

@@ -1,10 +1,10 @@
 //! Cache clusters: Memcached clusters, lone nodes, and members of replication groups.
 
 mod create;
-mod lifecycle;
+mod describe_reboot_delete;
 mod modify;
 mod xml;
 
 pub(crate) use create::create;
-pub(crate) use lifecycle::{delete, describe, reboot};
+pub(crate) use describe_reboot_delete::{delete, describe, reboot};
 pub(crate) use modify::modify;

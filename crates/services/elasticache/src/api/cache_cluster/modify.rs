@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{Endpoint, RelayedProtocol, StoredRecord, Txn, retry};
 
-use crate::api::cache::{
+use crate::api::cache_cluster::create::NODES_MAX;
+use crate::api::cache_cluster::describe_reboot_delete::{nodes_named, require_available, write};
+use crate::api::cache_cluster::xml;
+use crate::api::shared_cache_logic::{
     CacheClusterRef, CacheInventory, change_settings, change_waiting, finish, reserve, zones_of,
 };
-use crate::api::cache_cluster::create::NODES_MAX;
-use crate::api::cache_cluster::lifecycle::{nodes_named, require_available, write};
-use crate::api::cache_cluster::xml;
 use crate::api::{Reply, RequestContext, Result, refused, validation};
 use crate::decide::endpoints::member_endpoint_id;
 use crate::model::{
-    Cache, CacheKind, MemberNumber, PendingMemcachedNodeChange, QueuedCacheOperation, ShardMember,
-    ShardNumber,
+    Cache, CacheApiResourceKind, MemberNumber, PendingMemcachedNodeChange, QueuedCacheOperation,
+    ShardMember, ShardNumber,
 };
 
 /// The number of the only shard in a Memcached cluster's record.
@@ -62,7 +62,7 @@ fn change_nodes(
     };
     let has = xml::members_of(cluster).len();
     let wanted = usize::from(wanted);
-    if cache.kind != CacheKind::Memcached {
+    if cache.kind != CacheApiResourceKind::Memcached {
         if wanted != 1 {
             return refused(
                 "NumCacheNodes should be 1 if engine is not memcached: create a replication group for replicas.",

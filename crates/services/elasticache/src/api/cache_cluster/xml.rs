@@ -2,18 +2,18 @@
 
 use quorate_base::ZoneName;
 use quorate_control::configuration_alias;
-use quorate_wire::request_parameters::ParameterBackedRecord;
+use quorate_wire::parameter_tables::ParameterBackedRecord;
 use quorate_wire::xml::XmlElement;
 
 use crate::api::RequestContext;
-use crate::api::cache::{CacheClusterRef, log_delivery_element};
 use crate::api::parameter_group::apply_status;
 use crate::api::replication_group::endpoint;
-use crate::api::request_params::table_of;
+use crate::api::request_param_tables::table_of;
+use crate::api::shared_cache_logic::{CacheClusterRef, log_delivery_element};
 use crate::decide::endpoints::{endpoint_id_of, main_endpoint_id};
 use crate::model::{
-    Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, ClientAuth, MemberLifecycleState,
-    MemberNumber, QueuedCacheOperation, ShardMember, ShardNumber,
+    Cache, CacheApiResourceKind, CacheEngine, CacheSettings, CacheStatus, ClientAuth,
+    MemberLifecycleState, MemberNumber, QueuedCacheOperation, ShardMember, ShardNumber,
 };
 
 /// A cluster as the API shows it.
@@ -25,11 +25,11 @@ pub(super) fn to_element(
 ) -> XmlElement {
     let cache = &cluster.stored.record;
     let settings = &cache.settings;
-    let grouped = cache.kind == CacheKind::ReplicationGroup;
+    let grouped = cache.kind == CacheApiResourceKind::ReplicationGroup;
     let nodes = members_of(cluster);
     let status = status_of(cluster);
     let made = !matches!(status, "creating" | "incompatible-network");
-    let configuration = (cache.kind == CacheKind::Memcached && made).then(|| {
+    let configuration = (cache.kind == CacheApiResourceKind::Memcached && made).then(|| {
         let id = main_endpoint_id(&cluster.stored.id);
         let id = configuration_alias(&id).unwrap_or(id);
         endpoint(context, "ConfigurationEndpoint", &id, cache.endpoint)
@@ -38,7 +38,7 @@ pub(super) fn to_element(
         .field("CacheClusterId", id)
         .with_all(configuration)
         .field("ClientDownloadLandingPage", "")
-        .with_all(table_of(CacheKind::LoneNode).fields(settings))
+        .with_all(table_of(CacheApiResourceKind::LoneNode).fields(settings))
         .field("Engine", settings.engine)
         .field("EngineVersion", settings.reported_version())
         .field("CacheClusterStatus", status)
@@ -70,7 +70,7 @@ pub(super) fn to_element(
         ClientAuth::None | ClientAuth::Users(_) => None,
     };
     element = element.field_if("ReplicationGroupId", grouped.then_some(&cluster.stored.id));
-    if cache.kind != CacheKind::Memcached {
+    if cache.kind != CacheApiResourceKind::Memcached {
         element = element
             .field("SnapshotRetentionLimit", settings.snapshot_retention_days)
             .field("SnapshotWindow", &settings.snapshot_window);
@@ -212,7 +212,7 @@ fn pending(cache: &Cache) -> XmlElement {
     }
     element
         .field_if("EngineVersion", pending.engine_version.as_ref())
-        .with_all(table_of(CacheKind::LoneNode).pending_fields(pending))
+        .with_all(table_of(CacheApiResourceKind::LoneNode).pending_fields(pending))
 }
 
 fn parameter_group(

@@ -3,15 +3,15 @@
 use quorate_base::ZoneName;
 use quorate_control::StoredRecord;
 
-use crate::api::cache::{
-    NewCachePlan, NewShardPlan, new_settings, restore_source, write_new, zones_of,
-};
 use crate::api::engines::{self, AvailableEngines};
 use crate::api::replication_group::{auth, tls_and_durability, xml};
+use crate::api::shared_cache_logic::{
+    NewCachePlan, NewCacheShardPlan, new_settings, restore_source, write_new, zones_of,
+};
 use crate::api::{
     Reply, RequestContext, Result, invalid, parameter_group, refused, tags, validation,
 };
-use crate::model::{CacheEngine, CacheKind, CacheSettings, SlotRange, Snapshot};
+use crate::model::{CacheApiResourceKind, CacheEngine, CacheSettings, SlotRange, Snapshot};
 use crate::offerings::{find_node_type, version_key};
 
 /// The most members of a shard, including the primary.
@@ -49,7 +49,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let layout = ReplicationGroupLayout::read(context, source.as_ref(), by_group)?;
     let mut settings = new_settings(
         context,
-        (CacheKind::ReplicationGroup, engine),
+        (CacheApiResourceKind::ReplicationGroup, engine),
         base,
         layout.cluster_mode,
     )
@@ -65,7 +65,7 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     settings.zones.clone_from(&layout.zones);
     failover(context, &layout, &mut settings).await?;
     let plan = NewCachePlan {
-        kind: CacheKind::ReplicationGroup,
+        kind: CacheApiResourceKind::ReplicationGroup,
         shards: layout.plan(),
         settings,
         restore_from: source.map(|snapshot| snapshot.id),
@@ -244,9 +244,9 @@ impl ReplicationGroupLayout {
         ))
     }
 
-    fn plan(&self) -> Vec<NewShardPlan> {
+    fn plan(&self) -> Vec<NewCacheShardPlan> {
         let members = usize::from(self.replicas) + 1;
-        let shard = |at: u16| NewShardPlan {
+        let shard = |at: u16| NewCacheShardPlan {
             slots: match &self.slots {
                 _ if !self.cluster_mode => Vec::new(),
                 Some(slots) => slots.get(usize::from(at)).cloned().unwrap_or_default(),

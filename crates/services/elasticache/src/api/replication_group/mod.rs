@@ -2,7 +2,7 @@
 
 mod auth;
 mod create;
-mod lifecycle;
+mod describe_failover_delete;
 mod modify;
 mod replicas;
 mod shards;
@@ -11,8 +11,8 @@ mod xml;
 
 pub(crate) use auth::check_groups;
 pub(crate) use create::create;
-pub(crate) use lifecycle::{commit, deleted};
-pub(crate) use lifecycle::{delete, describe, test_failover};
+pub(crate) use describe_failover_delete::{commit, deleted};
+pub(crate) use describe_failover_delete::{delete, describe, test_failover};
 pub(crate) use modify::modify;
 pub(crate) use replicas::{add_replica, decrease_replicas, increase_replicas, remove_replica};
 pub(crate) use shards::reshard;

@@ -2,10 +2,10 @@
 
 use quorate_control::{StoredRecord, Txn, retry};
 
-use crate::api::cache::{CacheInventory, change_settings, change_waiting, finish};
 use crate::api::engines::AvailableEngines;
 use crate::api::replication_group::create::check_failover;
-use crate::api::replication_group::{auth, lifecycle, tls_and_durability, xml};
+use crate::api::replication_group::{auth, describe_failover_delete, tls_and_durability, xml};
+use crate::api::shared_cache_logic::{CacheInventory, change_settings, change_waiting, finish};
 use crate::api::{Reply, RequestContext, Result, invalid, refused, user};
 use crate::model::{Cache, QueuedCacheOperation};
 
@@ -17,7 +17,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
         let caches = CacheInventory::read(context).await?;
         let stored = caches.group(name)?;
         if !stored.record.is_stuck() {
-            lifecycle::require_available(stored)?;
+            describe_failover_delete::require_available(stored)?;
         }
         let mut cache = stored.record.clone();
         refuse_fixed(context, &cache)?;
@@ -29,7 +29,7 @@ pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
         let group = change_waiting(context, &mut cache).await?;
         finish(context, &mut cache)?;
         let txn = user::hold_groups(context, Txn::new().hold(&group), &cache.settings.auth).await?;
-        lifecycle::write(context, txn, stored, cache).await
+        describe_failover_delete::write(context, txn, stored, cache).await
     })
     .await
 }

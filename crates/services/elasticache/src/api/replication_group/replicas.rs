@@ -6,11 +6,11 @@ use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{Endpoint, RelayedProtocol, StoredRecord, Txn, retry};
 use quorate_wire::tags::read_tags;
 
-use crate::api::cache::{CacheClusterRef, CacheInventory, reserve};
 use crate::api::replication_group::create::{REPLICAS_MAX, check_failover};
-use crate::api::replication_group::lifecycle::{
+use crate::api::replication_group::describe_failover_delete::{
     change, change_if, commit, require_available, shard_number,
 };
+use crate::api::shared_cache_logic::{CacheClusterRef, CacheInventory, reserve};
 use crate::api::{
     ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, refused,
     validation,

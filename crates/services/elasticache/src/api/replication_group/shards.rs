@@ -4,7 +4,7 @@ use quorate_base::{Epoch, ZoneName};
 use quorate_control::{StoredRecord, Txn};
 
 use crate::api::replication_group::create::SHARDS_MAX;
-use crate::api::replication_group::lifecycle::{change, shard_number};
+use crate::api::replication_group::describe_failover_delete::{change, shard_number};
 use crate::api::replication_group::replicas::add_member;
 use crate::api::replication_group::tls_and_durability;
 use crate::api::{ElastiCacheError, Reply, RequestContext, Result, invalid, refused, validation};

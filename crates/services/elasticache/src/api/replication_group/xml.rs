@@ -4,9 +4,9 @@ use quorate_control::{EndpointAddress, StoredRecord};
 use quorate_wire::xml::XmlElement;
 
 use crate::api::RequestContext;
-use crate::api::cache::{log_delivery_element, member_id};
 use crate::api::replication_group::tls_and_durability;
-use crate::api::request_params::table_of;
+use crate::api::request_param_tables::table_of;
+use crate::api::shared_cache_logic::{log_delivery_element, member_id};
 use crate::decide::automated_snapshots::chosen_for_snapshots;
 use crate::decide::endpoints::{endpoint_id_of, main_endpoint_id, reader_endpoint_id};
 use crate::model::{

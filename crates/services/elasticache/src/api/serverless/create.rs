@@ -2,14 +2,18 @@
 
 use quorate_control::StoredRecord;
 
-use crate::api::cache::{NewCachePlan, NewShardPlan, default_port, write_new_with_events};
 use crate::api::engines::{self, AvailableEngines, check_reads};
 use crate::api::serverless::{request, xml};
+use crate::api::shared_cache_logic::{
+    NewCachePlan, NewCacheShardPlan, default_port, write_new_with_events,
+};
 use crate::api::{
     ErrorResourceKind, Reply, RequestContext, Result, invalid, refused, snapshot, subnet_group,
     tags, validation,
 };
-use crate::model::{CacheEngine, CacheKind, CacheSettings, ServerlessSettings, Snapshot};
+use crate::model::{
+    CacheApiResourceKind, CacheEngine, CacheSettings, ServerlessSettings, Snapshot,
+};
 use crate::offerings::{default_group, family_of_any_version};
 
 /// The replicas of a serverless cache. With the primary, that is one member in each of three zones.
@@ -31,10 +35,10 @@ pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     }
     let plan = NewCachePlan {
         kind: match settings.engine {
-            CacheEngine::Redis | CacheEngine::Valkey => CacheKind::ReplicationGroup,
-            CacheEngine::Memcached => CacheKind::Memcached,
+            CacheEngine::Redis | CacheEngine::Valkey => CacheApiResourceKind::ReplicationGroup,
+            CacheEngine::Memcached => CacheApiResourceKind::Memcached,
         },
-        shards: vec![NewShardPlan {
+        shards: vec![NewCacheShardPlan {
             slots: Vec::new(),
             zones: vec![None; usize::from(settings.replicas) + 1],
         }],

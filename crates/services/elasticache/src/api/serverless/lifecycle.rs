@@ -4,10 +4,10 @@ use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::marker_pagination::MarkerPageRequest;
 
-use crate::api::cache::{CacheInventory, change_version, requested_engine};
 use crate::api::engines::AvailableEngines;
 use crate::api::replication_group::commit;
 use crate::api::serverless::{request, xml};
+use crate::api::shared_cache_logic::{CacheInventory, change_version, requested_engine};
 use crate::api::{
     ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, snapshot, user,
 };

@@ -6,7 +6,7 @@ use quorate_wire::query::QueryParams;
 
 use crate::api::engines::AvailableEngines;
 use crate::api::replication_group::check_groups;
-use crate::api::request_params::SERVERLESS;
+use crate::api::request_param_tables::SERVERLESS;
 use crate::api::{RequestContext, Result, invalid, refused, validation};
 use crate::model::{CacheEngine, CacheSettings, ClientAuth, GB_BYTES, ServerlessUsageLimit};
 use crate::offerings::version_key;

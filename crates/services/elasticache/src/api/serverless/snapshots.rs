@@ -6,7 +6,7 @@ use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::tags::read_tags;
 
 use crate::api::replication_group::commit;
-use crate::api::request_params::SERVERLESS_SNAPSHOTS;
+use crate::api::request_param_tables::SERVERLESS_SNAPSHOTS;
 use crate::api::serverless::{lifecycle, xml};
 use crate::api::{ErrorResourceKind, Reply, RequestContext, invalid, snapshot, tags, validation};
 use crate::model::{CacheEngine, CacheStatus, QueuedCacheOperation, Snapshot};

@@ -1,11 +1,11 @@
 //! A serverless cache and its snapshots as answers show them.
 
 use quorate_control::{EndpointAddress, StoredRecord};
-use quorate_wire::request_parameters::ParameterBackedRecord;
+use quorate_wire::parameter_tables::ParameterBackedRecord;
 use quorate_wire::xml::XmlElement;
 
 use crate::api::RequestContext;
-use crate::api::request_params::SERVERLESS;
+use crate::api::request_param_tables::SERVERLESS;
 use crate::api::snapshot::{source_word, status_word};
 use crate::decide::endpoints::main_endpoint_id;
 use crate::model::{

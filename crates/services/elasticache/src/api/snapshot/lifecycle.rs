@@ -5,20 +5,20 @@ use std::collections::BTreeMap;
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::marker_pagination::MarkerPageRequest;
-use quorate_wire::request_parameters::RequestParameterTable;
+use quorate_wire::parameter_tables::RequestParameterTable;
 use quorate_wire::tags::read_tags;
 
-use crate::api::cache::CacheInventory;
 use crate::api::replication_group::commit;
-use crate::api::request_params::SNAPSHOTS;
+use crate::api::request_param_tables::SNAPSHOTS;
+use crate::api::shared_cache_logic::CacheInventory;
 use crate::api::snapshot::xml;
 use crate::api::{
     ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, refused, tags,
     validation,
 };
 use crate::model::{
-    Cache, CacheKind, CacheSettings, CacheStatus, MemberNumber, QueuedCacheOperation, ShardNumber,
-    Snapshot, SnapshotStatus, SnapshotTrigger,
+    Cache, CacheApiResourceKind, CacheSettings, CacheStatus, MemberNumber, QueuedCacheOperation,
+    ShardNumber, Snapshot, SnapshotStatus, SnapshotTrigger,
 };
 
 /// The most snapshots on one page of a response.
@@ -172,7 +172,8 @@ pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     }
     if let Some(group) = params.text("ReplicationGroupId") {
         snapshots.retain(|StoredRecord { record, .. }| {
-            record.kind == CacheKind::ReplicationGroup && record.cache.eq_ignore_ascii_case(group)
+            record.kind == CacheApiResourceKind::ReplicationGroup
+                && record.cache.eq_ignore_ascii_case(group)
         });
     }
     if let Some(cluster) = params.text("CacheClusterId") {

@@ -5,7 +5,7 @@ use quorate_wire::xml::XmlElement;
 use crate::api::RequestContext;
 use crate::api::replication_group::{enabled, slots_text};
 use crate::api::subnet_group::vpc_of;
-use crate::model::{CacheKind, Snapshot, SnapshotStatus, SnapshotTrigger};
+use crate::model::{CacheApiResourceKind, Snapshot, SnapshotStatus, SnapshotTrigger};
 use crate::offerings::has_data_tiering;
 
 const MIB: u64 = 1 << 20;
@@ -18,7 +18,7 @@ pub(super) fn to_element(
     with_groups: bool,
 ) -> XmlElement {
     let settings = &snapshot.settings;
-    let grouped = snapshot.kind == CacheKind::ReplicationGroup;
+    let grouped = snapshot.kind == CacheApiResourceKind::ReplicationGroup;
     let mut element = XmlElement::new("Snapshot").field("SnapshotName", id);
     element = if grouped {
         element
@@ -85,7 +85,7 @@ pub(super) fn to_element(
 
 /// A snapshot's source cache cluster. For a replication group this is the member that it was taken from; none in cluster mode.
 pub(super) fn cluster_of(snapshot: &Snapshot) -> Option<String> {
-    if snapshot.kind != CacheKind::ReplicationGroup {
+    if snapshot.kind != CacheApiResourceKind::ReplicationGroup {
         return Some(snapshot.cache.clone());
     }
     let (cluster, _) = snapshot.taken_from.as_ref()?;

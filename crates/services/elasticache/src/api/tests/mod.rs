@@ -1,8 +1,8 @@
 //! Tests of the API against a catalog in memory.
 
-mod clusters;
+mod auxiliary_resources;
+mod cache_clusters;
 pub(crate) mod fixture;
-mod groups;
 mod replication_groups;
 mod serverless;
 mod snapshots;

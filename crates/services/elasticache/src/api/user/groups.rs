@@ -7,7 +7,7 @@ use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::CacheInventory;
+use crate::api::shared_cache_logic::CacheInventory;
 use crate::api::user::status;
 use crate::api::user::users::{DEFAULT_USER, default_user, minimum_version, status_word};
 use crate::api::{

@@ -2,7 +2,7 @@
 
 use quorate_base::Revision;
 
-use crate::api::cache::CacheInventory;
+use crate::api::shared_cache_logic::CacheInventory;
 use crate::model::{ClientAuth, UserStatus};
 
 /// The status of a user or user group written at `revision`: modifying until the engines that use these groups have loaded it.

@@ -5,7 +5,7 @@ use quorate_wire::marker_pagination::MarkerPageRequest;
 use quorate_wire::tags::read_tags;
 use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::CacheInventory;
+use crate::api::shared_cache_logic::CacheInventory;
 use crate::api::user::{access_string, authentication, status};
 use crate::api::{
     ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, engines, invalid, refused,

@@ -68,7 +68,7 @@ impl TestRegion {
 
     fn report(&self, cache: &Cache, number: MemberNumber, member: &ShardMember) -> MemberReport {
         let leads = cache.topology.shards[&SHARD].primary == Some(number)
-            || cache.kind == CacheKind::Memcached;
+            || cache.kind == CacheApiResourceKind::Memcached;
         MemberReport {
             engine: match (self.down.contains(&number), leads) {
                 (true, _) => ReportedEngineState::Down,

@@ -1,8 +1,8 @@
 //! Looks up the parameters of a cache parameter group family.
 
 use crate::model::CacheEngine;
-use crate::offerings::parameter_group_families::{engine_of_family, version_key};
 use crate::offerings::parameters::{ParameterDefinition, memcached, redis};
+use crate::offerings::versions_and_families::{engine_of_family, version_key};
 
 /// The parameters of a family, in the order of their names. Empty for a family of no known engine.
 #[must_use]

@@ -6,9 +6,9 @@ use rand::{RngExt, SeedableRng};
 use quorate_base::Epoch;
 
 use super::engine::{SimulatedRedisCluster, member_of};
-use crate::decide::cluster_mode::{
-    ClusterModeInputs, ClusterModeStep, decide_cluster, has_its_role, is_formed, is_primary_lost,
-    knows_all, successor_of, wait_to_start,
+use crate::decide::cluster_member_step::{
+    ClusterModeInputs, RedisClusterMemberStep, decide_cluster, has_its_role, is_formed,
+    is_primary_lost, knows_all, successor_of, wait_to_start,
 };
 use crate::decide::cluster_takeover::{ReportsByShard, decide_takeover};
 use crate::decide::data_completeness::{becomes_whole, copied_epoch, may_lack};
@@ -18,7 +18,7 @@ use crate::model::{
     SlotRange,
 };
 use crate::simulated::data::{self, MEMBERS, SimulatedEngineData, number};
-use crate::simulated::host::{SimulatedHost, SimulatedMemberFault};
+use crate::simulated::host::{SimulatedHostOutages, SimulatedMemberFault};
 use crate::simulated::simulation_runner::{
     CacheSimulation, LEASE, STEP_MS, SimulationHistory, SimulationResult, play,
 };
@@ -40,7 +40,7 @@ pub(in crate::simulated) enum InjectedClusterBug {
 /// A simulated agent's state for its member, and its host.
 #[derive(Debug, Clone, Default)]
 struct SimulatedClusterAgent {
-    host: SimulatedHost,
+    host: SimulatedHostOutages,
     marked_whole: bool,
     is_whole: bool,
     has_epoch: u64,
@@ -245,15 +245,17 @@ impl ClusterModeSimulation {
         self.report(own, shard.epoch, state);
     }
 
-    fn perform(&mut self, own: usize, step: ClusterModeStep, has_catalog: bool) {
+    fn perform(&mut self, own: usize, step: RedisClusterMemberStep, has_catalog: bool) {
         match step {
-            ClusterModeStep::Elected(config_epoch) if has_catalog => {
+            RedisClusterMemberStep::Elected(config_epoch) if has_catalog => {
                 let shard = self.topology.shards.get_mut(&SHARD).expect("one shard");
                 shard.follow_election(MemberNumber(number(own)), config_epoch, true);
             }
-            ClusterModeStep::Follow(primary) => self.servers.follow(own, member_of(&primary)),
-            ClusterModeStep::AddSlots(_) => self.servers.all[own].owner = Some(own),
-            ClusterModeStep::TakeOver => {
+            RedisClusterMemberStep::Follow(primary) => {
+                self.servers.follow(own, member_of(&primary))
+            }
+            RedisClusterMemberStep::AddSlots(_) => self.servers.all[own].owner = Some(own),
+            RedisClusterMemberStep::TakeOver => {
                 if !has_catalog || self.shard().takeover != Some(MemberNumber(number(own))) {
                     return;
                 }
@@ -262,7 +264,7 @@ impl ClusterModeSimulation {
                 self.servers.gossip(self.reached(), self.now);
                 self.agents[own].promoted_at = Some(self.now);
             }
-            ClusterModeStep::Elected(_) => {}
+            RedisClusterMemberStep::Elected(_) => {}
             other => panic!("nobody comes or goes in this world: {other:?}"),
         }
     }

@@ -8,13 +8,13 @@ use crate::decide::data_completeness::{becomes_whole, may_be_promoted};
 use crate::decide::fixture;
 use crate::model::{Cache, MemberReport, ReportedEngineState};
 use crate::simulated::data::{SimulatedEngineData, number};
-use crate::simulated::host::SimulatedHost;
+use crate::simulated::host::SimulatedHostOutages;
 use crate::simulated::simulation_runner::STEP_MS;
 
 /// A simulated agent's state for its member, and its host.
 #[derive(Debug, Clone)]
 pub(super) struct SimulatedGroupAgent {
-    pub(super) host: SimulatedHost,
+    pub(super) host: SimulatedHostOutages,
     /// The on-disk marker of a clean shutdown with complete data.
     pub(super) marked_whole: bool,
     pub(super) is_whole: bool,
@@ -45,7 +45,7 @@ pub(super) struct SimulatedGroupAgent {
 impl SimulatedGroupAgent {
     pub(super) fn new(role: Option<usize>, seen: &Cache) -> SimulatedGroupAgent {
         SimulatedGroupAgent {
-            host: SimulatedHost::default(),
+            host: SimulatedHostOutages::default(),
             marked_whole: false,
             is_whole: true,
             has_epoch: 1,

@@ -8,11 +8,11 @@ use super::agent::{SimulatedGroupAgent, at, member_at};
 use super::region::{InjectedSentinelBug, SHARD, SentinelGroupSimulation};
 use super::sentinels::SimulatedSentinelMonitor;
 use crate::decide::data_completeness::{has_its_epoch, may_lack, starts_whole};
-use crate::decide::failover::{
+use crate::decide::member::{MemberStep, MemberStepInputs, ObservedEngineState, decide_member};
+use crate::decide::non_sentinel_failover::{
     ShardMemberReports, decide_successor, is_watched, needs_primary_address, primary_to_watch,
     quorum,
 };
-use crate::decide::member::{MemberStep, MemberStepInputs, ObservedEngineState, decide_member};
 use crate::model::{MemberNumber, ReportedEngineState, SentinelCacheView};
 use crate::simulated::data::{MEMBERS, number};
 use crate::simulated::simulation_runner::{CacheSimulation, LEASE, STEP_MS};

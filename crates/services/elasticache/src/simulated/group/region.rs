@@ -9,8 +9,8 @@ use super::agent::SimulatedGroupAgent;
 use super::reconcile::sentinel_reply;
 use super::sentinels::{self, SimulatedSentinel};
 use crate::decide::endpoints::ObservedServerState;
-use crate::decide::failover::decide_replacement_primary;
 use crate::decide::fixture;
+use crate::decide::non_sentinel_failover::decide_replacement_primary;
 use crate::decide::status_transitions::unsettled;
 use crate::model::{
     Cache, MemberLifecycleState, MemberNumber, ReportedEngineState, Shard, ShardNumber,

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::client::{administrator, allow, deny, text};
+use super::authorized_call_client::{administrator, allow, deny, text};
 use crate::LimitedKeyScope;
 use crate::PolicyEnforcementMode::{Enforce, Log, Off};
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::client::{EVERYTHING, TestClient, administrator, allow, policy, text};
+use super::authorized_call_client::{EVERYTHING, TestClient, administrator, allow, policy, text};
 use crate::PolicyEnforcementMode::Enforce;
 
 const ROLE: (&str, &str) = ("RoleName", "deploy");

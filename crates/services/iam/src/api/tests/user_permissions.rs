@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::client::{EVERYTHING, administrator, allow, deny, policy, text};
+use super::authorized_call_client::{EVERYTHING, administrator, allow, deny, policy, text};
 use crate::PolicyEnforcementMode::Enforce;
 
 #[tokio::test]

@@ -21,10 +21,10 @@ use crate::engines::AvailableEngines;
 use crate::instance::create::master;
 use crate::instance::{iam_auth, time_windows, validation};
 use crate::master_secret::NewMasterSecret;
-use crate::request_params::AURORA_CLUSTERS;
+use crate::request_param_tables::AURORA_CLUSTERS;
 use crate::{
-    HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier,
-    restore_upgrade, stored_option_checks, subnet_group,
+    HandlerResult, RdsError, RequestContext, Result, cross_version_restore, endpoint_allocation,
+    identifier, stored_option_checks, subnet_group,
 };
 
 /// `CreateDBCluster`.
@@ -156,7 +156,9 @@ pub(crate) async fn settings(
         master_verifier: master.verifier,
         database_name: database_name.map(str::to_owned),
         port_asked: program.port_default(),
-        has_later_defaults: restore_upgrade::earlier_node(context).await?.is_none(),
+        has_later_defaults: cross_version_restore::earlier_node(context)
+            .await?
+            .is_none(),
         has_aurora_tls_default: true,
         master_secret: master.secret.as_ref().map(|secret| secret.id.clone()),
         ..ClusterSettings::default()

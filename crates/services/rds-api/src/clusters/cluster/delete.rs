@@ -1,7 +1,7 @@
 //! `DeleteDBCluster`.
 
 use quorate_control::{StoredRecord, Txn, retry};
-use quorate_rds::clusters::model::{Cluster, ClusterMemberRunIntent, ClusterStatus};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDeletionIntent};
 use quorate_rds::clusters::record_changes;
 use quorate_rds::model::{DesiredInstanceState, InstanceStatus, KmsKeyLock};
 
@@ -82,12 +82,12 @@ pub(crate) fn deleted(
     // Delete auto scaling's readers with the cluster: a CloudFormation stack does not know them, and could not delete them first.
     let goes = |name: &str| with_members || name.starts_with("application-autoscaling-");
     for (_, member) in cluster.members.iter_mut().filter(|(name, _)| goes(name)) {
-        member.desired = ClusterMemberRunIntent::Deleted;
+        member.desired = MemberDeletionIntent::Deleted;
         member.status = InstanceStatus::Deleting;
         member.order = None;
     }
     let mut members = cluster.members.values();
-    if members.any(|member| member.desired != ClusterMemberRunIntent::Deleted) {
+    if members.any(|member| member.desired != MemberDeletionIntent::Deleted) {
         return Err(RdsError::InvalidClusterState(String::from(
             "Cluster cannot be deleted, it still contains DB instances in non-deleting state.",
         )));

@@ -11,7 +11,7 @@ use crate::clusters::restore::replicas_of;
 use crate::clusters::{host_check, parameter_group};
 use crate::engines::AvailableEngines;
 use crate::instance::create::{hold_parameter_group, parameter_group_for};
-use crate::instance::upgrade::{check_host, keeps_stand_in, target};
+use crate::instance::upgrade_preconditions::{check_host, keeps_stand_in, target};
 use crate::{RdsError, RequestContext, Result};
 
 const MEMBER_GROUP: &str = "DBInstanceParameterGroupName";

@@ -15,7 +15,7 @@ use crate::clusters::{parameter_group, serverless};
 use crate::global::require_no_member;
 use crate::instance::{RegionDatabaseRecords, iam_auth, time_windows, validation};
 use crate::master_secret::ManagedPasswordChange;
-use crate::request_params::AURORA_CLUSTERS;
+use crate::request_param_tables::AURORA_CLUSTERS;
 use crate::{
     HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier,
     stored_option_checks,

@@ -17,7 +17,7 @@ use crate::clusters::serverless;
 use crate::instance::xml::HOSTED_ZONE_ID;
 use crate::master_secret::with_secret;
 use crate::parameter_group::member_status;
-use crate::request_params::AURORA_CLUSTERS;
+use crate::request_param_tables::AURORA_CLUSTERS;
 use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
 use crate::{RequestContext, stored_option_checks};
 

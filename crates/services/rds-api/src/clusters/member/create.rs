@@ -3,13 +3,13 @@
 use quorate_base::UnixMillis;
 use quorate_control::{StoredRecord, retry};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMember, ClusterMemberRunIntent, ClusterStatus, MemberIdentifierIndex,
+    Cluster, ClusterMember, ClusterStatus, MemberDeletionIntent, MemberIdentifierIndex,
     PendingMemberChanges,
 };
 use quorate_rds::clusters::record_changes;
 use quorate_rds::decide::major_upgrade::default_group;
 use quorate_rds::model::{
-    CopyLifecycleState, EngineParameterStatus, Instance, InstanceStatus, StoredOptions,
+    EngineParameterStatus, Instance, InstanceMemberLifecycle, InstanceStatus, StoredOptions,
     id_of_cluster,
 };
 use quorate_rds::offerings::{ApiEngine, matches_version};
@@ -20,7 +20,7 @@ use crate::clusters::{cluster, host_check, serverless};
 use crate::instance::create::{hold_parameter_group, parameter_group_for};
 use crate::instance::{RegionDatabaseRecords, time_windows, validation};
 use crate::option_group::default_of;
-use crate::request_params::AURORA_INSTANCES;
+use crate::request_param_tables::AURORA_INSTANCES;
 use crate::{
     HandlerResult, RdsError, RequestContext, Result, endpoint_allocation, identifier, invalid,
     refused, stored_option_checks, subnet_group,
@@ -143,11 +143,11 @@ async fn intent(
         maintenance_window,
         copy_tags_to_snapshot: settings.copy_tags_to_snapshot,
         pending: PendingMemberChanges::default(),
-        desired: ClusterMemberRunIntent::Running,
+        desired: MemberDeletionIntent::Running,
         order: None,
         status: InstanceStatus::Creating,
         node: None,
-        state: CopyLifecycleState::Placed,
+        state: InstanceMemberLifecycle::Placed,
         address: None,
         following: None,
         incarnation: 0,

@@ -1,6 +1,6 @@
 //! `DeleteDBInstance` for a member of an Aurora cluster.
 
-use quorate_rds::clusters::model::ClusterMemberRunIntent;
+use quorate_rds::clusters::model::MemberDeletionIntent;
 use quorate_rds::model::InstanceStatus;
 
 use crate::clusters::member::create::require_running;
@@ -16,7 +16,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
         );
     }
     change(context, |found, member| {
-        if found.member.desired == ClusterMemberRunIntent::Deleted {
+        if found.member.desired == MemberDeletionIntent::Deleted {
             return Err(RdsError::InvalidInstanceState(format!(
                 "Instance {} is already being deleted.",
                 found.id
@@ -26,7 +26,7 @@ pub(crate) async fn delete(context: &RequestContext<'_>) -> HandlerResult {
         if found.cluster.record.key_lock.is_none() {
             require_running(found.cluster)?;
         }
-        member.desired = ClusterMemberRunIntent::Deleted;
+        member.desired = MemberDeletionIntent::Deleted;
         member.status = InstanceStatus::Deleting;
         member.order = None;
         Ok(())

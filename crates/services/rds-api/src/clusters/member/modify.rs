@@ -10,7 +10,7 @@ use crate::clusters::member::create::{check_like_cluster, require_running};
 use crate::clusters::member::lookup::{MemberWithCluster, change, find, write};
 use crate::instance::create::{hold_parameter_group, parameter_group_for};
 use crate::instance::{RegionDatabaseRecords, time_windows};
-use crate::request_params::AURORA_INSTANCES;
+use crate::request_param_tables::AURORA_INSTANCES;
 use crate::{
     HandlerResult, RdsError, RequestContext, Result, identifier, refused, stored_option_checks,
 };

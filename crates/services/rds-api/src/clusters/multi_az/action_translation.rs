@@ -14,7 +14,7 @@ use crate::clusters::cluster::create::{check_free, zones};
 use crate::clusters::snapshot::{describe_attributes, modify_attribute};
 use crate::instance::StorageType;
 use crate::instance::preloaded_records::id_of_kind;
-use crate::request_params::MULTI_AZ_CLUSTERS;
+use crate::request_param_tables::MULTI_AZ_CLUSTERS;
 use crate::{HandlerResult, RdsError, RequestContext, Result, instance, refused, snapshot};
 
 /// The names of parameters in requests for clusters, and their names in requests for instances.

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::MemberIdentifierIndex;
 use quorate_rds::model::{
-    CopyLifecycleState, Instance, InstanceSettings, InstanceStatus, InstanceTopology,
-    MultiAzClusterInstance, MultiAzClusterState, PendingChanges, QueuedInstanceOperation,
-    TopologyRole, cluster_named,
+    Instance, InstanceMemberLifecycle, InstanceSettings, InstanceStatus, InstanceTopology,
+    MultiAzClusterInstance, MultiAzClusterState, PendingChanges, PrimaryOrStandby,
+    QueuedInstanceOperation, cluster_named,
 };
 use quorate_wire::xml::XmlElement;
 
@@ -87,8 +87,8 @@ pub(crate) fn as_instances(stored: &StoredRecord<Instance>) -> Vec<MultiAzCluste
         let its = form.instance_on(node)?;
         let record = &stored.record;
         let member = topology.members.get(node)?;
-        let is_writer = topology.role_of(node) == Some(TopologyRole::Primary);
-        let runs = member.state == CopyLifecycleState::Running && topology.serving.is_some();
+        let is_writer = topology.role_of(node) == Some(PrimaryOrStandby::Primary);
+        let runs = member.state == InstanceMemberLifecycle::Running && topology.serving.is_some();
         let status = match record.status {
             InstanceStatus::Available if !runs && !is_writer => InstanceStatus::Creating,
             status => status,

@@ -2,8 +2,8 @@
 
 use quorate_rds::clusters::record_changes::{reader_endpoint_id, writer_endpoint_id};
 use quorate_rds::model::{
-    Instance, InstanceSettings, InstanceStatus, MultiAzClusterState, QueuedInstanceOperation,
-    Snapshot, TopologyRole, cluster_named, reported_name,
+    Instance, InstanceSettings, InstanceStatus, MultiAzClusterState, PrimaryOrStandby,
+    QueuedInstanceOperation, Snapshot, cluster_named, reported_name,
 };
 use quorate_wire::tags::tag_list;
 use quorate_wire::xml::XmlElement;
@@ -14,7 +14,7 @@ use crate::instance::throughput_mibps;
 use crate::instance::xml::HOSTED_ZONE_ID;
 use crate::master_secret::with_secret;
 use crate::parameter_group::instance_status;
-use crate::request_params::MULTI_AZ_CLUSTERS;
+use crate::request_param_tables::MULTI_AZ_CLUSTERS;
 use crate::roles_and_activity_streams::{self, IamRoleOwnerKind};
 use crate::snapshot::snapshot_fields;
 use crate::{RequestContext, stored_option_checks};
@@ -110,7 +110,7 @@ fn with_form(
             "DBClusterMembers",
             members,
             |(node, its)| {
-                let is_writer = topology.role_of(node) == Some(TopologyRole::Primary);
+                let is_writer = topology.role_of(node) == Some(PrimaryOrStandby::Primary);
                 XmlElement::new("DBClusterMember")
                     .field("DBInstanceIdentifier", &its.id)
                     .field("IsClusterWriter", is_writer)

@@ -10,9 +10,9 @@ use quorate_rds::offerings::{ApiEngine, EngineProgram, matches_version, program_
 
 use crate::clusters::cluster::create::{insert, intent};
 use crate::clusters::restore::settings::{settings, upgraded_settings};
+use crate::cross_version_restore::require_current_nodes;
 use crate::error::refused;
 use crate::instance::{RegionDatabaseRecords, require_available};
-use crate::restore_upgrade::require_current_nodes;
 use crate::snapshot::lookup;
 use crate::{HandlerResult, RdsError, RequestContext, Result};
 

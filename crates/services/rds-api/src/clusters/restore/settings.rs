@@ -7,8 +7,8 @@ use quorate_rds::model::{MajorUpgrade, Tag};
 use quorate_rds::offerings::{is_minor_upgrade, matches_version, version_asked};
 
 use crate::clusters::cluster::create::{check_free, complete, intent};
-use crate::request_params::AURORA_CLUSTERS;
-use crate::restore_upgrade::later_version;
+use crate::cross_version_restore::later_version;
+use crate::request_param_tables::AURORA_CLUSTERS;
 use crate::{RequestContext, Result, identifier, invalid, refused};
 
 /// Reads the restored cluster's `DBClusterIdentifier` from the request, and checks that it is valid and unused.

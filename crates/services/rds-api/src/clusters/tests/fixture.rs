@@ -5,7 +5,7 @@ use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::fixture;
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, VolumeRecord};
 use quorate_rds::clusters::record_changes;
-use quorate_rds::model::{CopyLifecycleState, InstanceStatus};
+use quorate_rds::model::{InstanceMemberLifecycle, InstanceStatus};
 
 use crate::tests::fixture::ApiFixture;
 
@@ -58,7 +58,7 @@ impl ApiFixture {
                 (1..).zip(cluster.members.values_mut().zip("abc".chars()))
             {
                 member.node = Some(fixture::node(letter));
-                member.state = CopyLifecycleState::Running;
+                member.state = InstanceMemberLifecycle::Running;
                 member.status = InstanceStatus::Available;
                 member.following = Some(Epoch::FIRST);
                 member.address = Some(fixture::address(number));

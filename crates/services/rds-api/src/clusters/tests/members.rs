@@ -2,7 +2,7 @@
 
 use quorate_control::Endpoint;
 use quorate_engines::logs::EngineLogKind;
-use quorate_rds::clusters::model::{ClusterMemberRunIntent, ClusterStatus, MemberIdentifierIndex};
+use quorate_rds::clusters::model::{ClusterStatus, MemberDeletionIntent, MemberIdentifierIndex};
 
 use super::fixture::MEMBER;
 use crate::tests::fixture::{self, ApiFixture};
@@ -148,10 +148,7 @@ async fn a_deleted_member_is_deleting_and_is_deleted_once() {
     let answer = world.ok(delete).await;
     assert_eq!(answer.text("DBInstance/DBInstanceStatus"), Some("deleting"));
     let cluster = world.cluster("orders").await.record;
-    assert_eq!(
-        cluster.members["a"].desired,
-        ClusterMemberRunIntent::Deleted
-    );
+    assert_eq!(cluster.members["a"].desired, MemberDeletionIntent::Deleted);
     let (_, code, _) = world.refused(delete).await;
     assert_eq!(code, "InvalidDBInstanceState");
 }

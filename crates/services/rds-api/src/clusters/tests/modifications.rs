@@ -1,7 +1,7 @@
 //! Tests of modifying, rebooting, failing over, stopping and starting clusters and their members.
 
 use quorate_rds::clusters::model::{ClusterStatus, QueuedClusterOperation, QueuedMemberOperation};
-use quorate_rds::model::{CopyLifecycleState, DesiredInstanceState, InstanceStatus};
+use quorate_rds::model::{DesiredInstanceState, InstanceMemberLifecycle, InstanceStatus};
 
 use super::fixture::CREATE;
 use crate::tests::fixture::ApiFixture;
@@ -117,7 +117,7 @@ async fn a_failover_is_ordered_when_there_is_somebody_to_go_to() {
         .change_cluster("one", |cluster| {
             cluster.status = ClusterStatus::Available;
             cluster.order = None;
-            cluster.members.get_mut("b").unwrap().state = CopyLifecycleState::Building;
+            cluster.members.get_mut("b").unwrap().state = InstanceMemberLifecycle::Building;
         })
         .await;
     let (_, code, _) = world.refused(call).await;

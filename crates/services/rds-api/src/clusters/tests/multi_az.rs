@@ -5,7 +5,7 @@ use quorate_control::Endpoint;
 use quorate_rds::clusters::model::MemberIdentifierIndex;
 use quorate_rds::clusters::multi_az_endpoints::endpoints;
 use quorate_rds::model::{
-    CopyLifecycleState, Instance, InstanceStatus, QueuedInstanceOperation, id_of_cluster,
+    Instance, InstanceMemberLifecycle, InstanceStatus, QueuedInstanceOperation, id_of_cluster,
 };
 
 use crate::tests::fixture::ApiFixture;
@@ -27,7 +27,11 @@ fn place(instance: &mut Instance) {
     topology.serving = Some(Epoch::FIRST);
     for (port, letter) in (20_001..).zip(['a', 'b', 'c']) {
         topology.place(&node(letter), UnixMillis(0));
-        topology.set_state(&node(letter), CopyLifecycleState::Running, UnixMillis(0));
+        topology.set_state(
+            &node(letter),
+            InstanceMemberLifecycle::Running,
+            UnixMillis(0),
+        );
         topology.set_address(&node(letter), ([127, 0, 0, 1], port).into());
     }
     instance.status = InstanceStatus::Available;
@@ -134,9 +138,11 @@ async fn endpoints_lead_to_the_writer_the_readers_and_each_instance() {
     assert_eq!(ports(&instance, "rds:trio-instance-1"), [20_001]);
     assert_eq!(ports(&instance, "rds:trio-instance-3"), [20_003]);
     for letter in ['b', 'c'] {
-        instance
-            .topology
-            .set_state(&node(letter), CopyLifecycleState::Building, UnixMillis(1));
+        instance.topology.set_state(
+            &node(letter),
+            InstanceMemberLifecycle::Building,
+            UnixMillis(1),
+        );
     }
     assert_eq!(
         ports(&instance, "rds-cluster-ro:trio"),

@@ -5,14 +5,14 @@ use std::net::SocketAddr;
 use quorate_base::{NodeId, UnixMillis};
 use quorate_rds::decide::major_upgrade::can_follow;
 use quorate_rds::decide::member::{
-    FollowedPrimaryId, MemberStep, MemberStepInputs, ObservedEngineState, OnDiskDataState,
+    FollowedPrimaryId, MemberDataProvenance, MemberStep, MemberStepInputs, ObservedEngineState,
     UpstreamPrimary, decide_member,
 };
 use quorate_rds::decide::rolling_restart::{RollingRestartStep, decide_standby_renewal};
 use quorate_rds::desired_parameters::DesiredParameters;
 use quorate_rds::model::{
-    CopyLifecycleState, DesiredInstanceState, Instance, MajorUpgrade, MajorUpgradeStage,
-    QueuedInstanceOperation, SnapshotStatus, TopologyRole,
+    DesiredInstanceState, Instance, InstanceMemberLifecycle, MajorUpgrade, MajorUpgradeStage,
+    PrimaryOrStandby, QueuedInstanceOperation, SnapshotStatus,
 };
 
 /// No engine starts with this class.
@@ -20,7 +20,7 @@ pub(super) const BAD_CLASS: &str = "db.t3.small";
 
 /// The faults of a region that no call mends.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct SimulatedPermanentFaults {
+pub(super) struct SimulatedAgentFailureFlags {
     pub(super) gets_no_standby: bool,
     pub(super) snapshots_fail: bool,
     pub(super) conversions_fail: bool,
@@ -32,7 +32,7 @@ pub(super) struct ModelAgentInputs<'a> {
     pub(super) source: Option<&'a Instance>,
     pub(super) does_standby_stream: bool,
     pub(super) has_open_snapshot: bool,
-    pub(super) obstacles: SimulatedPermanentFaults,
+    pub(super) obstacles: SimulatedAgentFailureFlags,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -45,7 +45,7 @@ struct SimulatedEngineState {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct ModelAgent {
     /// The data, with its incarnation.
-    copy: Option<(u32, OnDiskDataState)>,
+    copy: Option<(u32, MemberDataProvenance)>,
     engine: Option<SimulatedEngineState>,
     has_crashed: bool,
     is_rebooting: bool,
@@ -84,7 +84,7 @@ impl ModelAgent {
 
     pub(super) fn streams_from(&self, instance: &Instance, node: &NodeId) -> bool {
         self.engine.is_some()
-            && self.copy(instance, node) == OnDiskDataState::Followed(lineage(instance))
+            && self.copy(instance, node) == MemberDataProvenance::Followed(lineage(instance))
     }
 
     /// One pass. Returns the outcome of the oldest open snapshot, if it has ended that.
@@ -94,7 +94,7 @@ impl ModelAgent {
         around: &ModelAgentInputs<'_>,
     ) -> Option<SnapshotStatus> {
         let node = around.node;
-        let is_standby = instance.topology.role_of(node)? == TopologyRole::Standby;
+        let is_standby = instance.topology.role_of(node)? == PrimaryOrStandby::Standby;
         if is_standby
             && around.obstacles.gets_no_standby
             && instance.desired == DesiredInstanceState::Running
@@ -109,28 +109,28 @@ impl ModelAgent {
         match decide_member(&facts) {
             MemberStep::Stop => self.engine = None,
             MemberStep::Wait(_) if instance.desired == DesiredInstanceState::Stopped => {
-                set_state(instance, node, CopyLifecycleState::Stopped);
+                set_state(instance, node, InstanceMemberLifecycle::Stopped);
             }
             MemberStep::Wait(_) => {}
             MemberStep::Remove => drop(instance.topology.members.remove(node)),
             MemberStep::Initialize => {
                 self.has_made_empty_data = true;
-                self.mark(instance, node, OnDiskDataState::Led(facts.own));
+                self.mark(instance, node, MemberDataProvenance::Led(facts.own));
             }
-            MemberStep::Lost(_) => set_state(instance, node, CopyLifecycleState::Failed),
+            MemberStep::Lost(_) => set_state(instance, node, InstanceMemberLifecycle::Failed),
             MemberStep::Copy(to) | MemberStep::Turn(to) => {
-                self.mark(instance, node, OnDiskDataState::Followed(to.lineage));
+                self.mark(instance, node, MemberDataProvenance::Followed(to.lineage));
             }
             MemberStep::Realign(to) => {
                 self.engine = None;
-                self.mark(instance, node, OnDiskDataState::Followed(to.lineage));
+                self.mark(instance, node, MemberDataProvenance::Followed(to.lineage));
             }
             MemberStep::StartLeader => self.start(instance, node, true),
             MemberStep::StartFollower(_) => self.start(instance, node, false),
             MemberStep::Upgrade => self.convert(instance, around),
             MemberStep::Promote => {
                 self.engine.as_mut()?.leads = true;
-                self.mark(instance, node, OnDiskDataState::Led(facts.own));
+                self.mark(instance, node, MemberDataProvenance::Led(facts.own));
             }
             MemberStep::ReportDown => instance.topology.report_down(node, facts.own.epoch),
             MemberStep::Supervise if is_standby => self.renew(instance, node),
@@ -140,17 +140,17 @@ impl ModelAgent {
         None
     }
 
-    fn copy(&self, instance: &Instance, node: &NodeId) -> OnDiskDataState {
+    fn copy(&self, instance: &Instance, node: &NodeId) -> MemberDataProvenance {
         match &self.copy {
             Some((of, copy)) if *of == instance.topology.members[node].incarnation => copy.clone(),
-            Some(_) => OnDiskDataState::Outdated,
-            None => OnDiskDataState::None,
+            Some(_) => MemberDataProvenance::Outdated,
+            None => MemberDataProvenance::None,
         }
     }
 
     fn facts(&self, instance: &Instance, around: &ModelAgentInputs<'_>) -> MemberStepInputs {
         let topology = &instance.topology;
-        let is_primary = topology.role_of(around.node) == Some(TopologyRole::Primary);
+        let is_primary = topology.role_of(around.node) == Some(PrimaryOrStandby::Primary);
         let source = around.source.filter(|_| is_primary);
         let follows_upgrade = source.is_some_and(|source| {
             instance.upgrade.is_some()
@@ -169,7 +169,7 @@ impl ModelAgent {
             ever_served: topology.serving.is_some(),
             primary_down: topology.primary_down,
             in_sync: topology.in_sync,
-            failed: topology.members[around.node].state == CopyLifecycleState::Failed,
+            failed: topology.members[around.node].state == InstanceMemberLifecycle::Failed,
             behind: false,
             resumes: topology.resumes,
             upstream: followed.and_then(upstream_of),
@@ -185,7 +185,7 @@ impl ModelAgent {
         }
     }
 
-    fn mark(&mut self, instance: &Instance, node: &NodeId, copy: OnDiskDataState) {
+    fn mark(&mut self, instance: &Instance, node: &NodeId, copy: MemberDataProvenance) {
         self.copy = Some((instance.topology.members[node].incarnation, copy));
     }
 
@@ -194,8 +194,8 @@ impl ModelAgent {
             if instance.order == Some(QueuedInstanceOperation::RenewStandby) {
                 instance.order = Some(QueuedInstanceOperation::Reboot);
             }
-            if instance.topology.role_of(node) == Some(TopologyRole::Primary) {
-                set_state(instance, node, CopyLifecycleState::Failed);
+            if instance.topology.role_of(node) == Some(PrimaryOrStandby::Primary) {
+                set_state(instance, node, InstanceMemberLifecycle::Failed);
             }
             return;
         }
@@ -206,7 +206,7 @@ impl ModelAgent {
             version: instance.settings.engine_version.clone(),
         });
         if !leads {
-            set_state(instance, node, CopyLifecycleState::Running);
+            set_state(instance, node, InstanceMemberLifecycle::Running);
         }
     }
 
@@ -251,7 +251,7 @@ impl ModelAgent {
                 false => SnapshotStatus::Available,
             });
         } else {
-            set_state(instance, node, CopyLifecycleState::Running);
+            set_state(instance, node, InstanceMemberLifecycle::Running);
             instance.topology.become_followable(epoch);
             instance.parameters_applied.digest = digest(instance);
             instance.parameters_applied.pending_reboot = self.is_outdated(instance);
@@ -289,14 +289,14 @@ impl ModelAgent {
         } else if let Some(upgrade) = instance.upgrade.take() {
             finish_upgrade(instance, upgrade);
             let copy = match around.source {
-                Some(source) => OnDiskDataState::Followed(lineage(source)),
-                None => OnDiskDataState::Led(lineage(instance)),
+                Some(source) => MemberDataProvenance::Followed(lineage(source)),
+                None => MemberDataProvenance::Led(lineage(instance)),
             };
             self.mark(instance, around.node, copy);
         }
     }
 }
 
-fn set_state(instance: &mut Instance, node: &NodeId, state: CopyLifecycleState) {
+fn set_state(instance: &mut Instance, node: &NodeId, state: InstanceMemberLifecycle) {
     instance.topology.set_state(node, state, UnixMillis::now());
 }

@@ -7,7 +7,7 @@ use quorate_control::{StoredRecord, Txn};
 use quorate_rds::controller::{plan_instance, plan_orphans};
 use quorate_rds::model::{Instance, Snapshot, SnapshotStatus};
 
-use super::model_agent::{ModelAgent, ModelAgentInputs, SimulatedPermanentFaults};
+use super::model_agent::{ModelAgent, ModelAgentInputs, SimulatedAgentFailureFlags};
 use super::poll_alive;
 use crate::tests::fixture::ApiFixture as Api;
 
@@ -20,7 +20,7 @@ pub(super) struct TestRegion {
     agents: BTreeMap<(String, NodeId), ModelAgent>,
     /// How far the controller's clock is ahead.
     skipped_ms: u64,
-    pub(super) obstacles: SimulatedPermanentFaults,
+    pub(super) obstacles: SimulatedAgentFailureFlags,
     /// A line for all that has happened.
     pub(super) story: Vec<String>,
 }
@@ -31,7 +31,7 @@ impl TestRegion {
             api: Api::new().await,
             agents: BTreeMap::new(),
             skipped_ms: 0,
-            obstacles: SimulatedPermanentFaults::default(),
+            obstacles: SimulatedAgentFailureFlags::default(),
             story: Vec::new(),
         }
     }

@@ -17,7 +17,7 @@ use quorate_control::{EndpointAddress, Record};
 use quorate_volume::protocol::GroupIndex;
 
 use super::GlobalMembership;
-use super::WriterDemotion;
+use super::GlobalPrimaryDemotion;
 use crate::clusters::model::{
     ClusterMember, ClusterRestore, ClusterSettings, ClusterStatus, ClusterUpgradeHistory,
     CustomEndpoint, PendingClusterChanges,
@@ -194,7 +194,7 @@ impl Cluster {
     fn set_members(&mut self, status: InstanceStatus) {
         let members = self.members.values_mut();
         for member in
-            members.filter(|member| member.desired == super::ClusterMemberRunIntent::Running)
+            members.filter(|member| member.desired == super::MemberDeletionIntent::Running)
         {
             member.status = status;
             member.order = None;
@@ -233,7 +233,7 @@ impl Cluster {
     }
 
     /// The writer's demotion state, while its global cluster lets it neither take writes nor replicate.
-    pub fn demotion(&self) -> Option<&WriterDemotion> {
+    pub fn demotion(&self) -> Option<&GlobalPrimaryDemotion> {
         self.global.as_ref()?.demotion.as_ref()
     }
 

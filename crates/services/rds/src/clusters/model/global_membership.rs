@@ -23,7 +23,7 @@ pub struct GlobalMembership {
     /// The global writer endpoint's targets while the primary is in another region.
     pub primary: Vec<SocketAddr>,
     /// Set while the cluster's writer must neither take writes nor replicate from the primary.
-    pub demotion: Option<WriterDemotion>,
+    pub demotion: Option<GlobalPrimaryDemotion>,
     /// Whether the writer receives the primary's log.
     pub is_streaming: bool,
     /// The rebuild of this secondary cluster on a new volume, from a new copy of the primary, while one is in progress.
@@ -41,7 +41,7 @@ pub struct WriteHistoryId {
 
 /// The progress of demoting a global cluster's primary writer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum WriterDemotion {
+pub enum GlobalPrimaryDemotion {
     /// The demotion is requested, but the writer may still take writes.
     Due,
     /// The writer is demoted, and its log ends at this position.

@@ -8,7 +8,9 @@ use quorate_base::{Epoch, NodeId, UnixMillis, ZoneName};
 use quorate_control::{EndpointAddress, Record};
 
 use crate::clusters::model::AutoPauseState;
-use crate::model::{CopyLifecycleState, EngineParameterStatus, InstanceStatus, StoredOptions, Tag};
+use crate::model::{
+    EngineParameterStatus, InstanceMemberLifecycle, InstanceStatus, StoredOptions, Tag,
+};
 
 /// One DB instance of a cluster. The cluster's record says whether it is the writer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +38,7 @@ pub struct ClusterMember {
     /// Changes that were accepted and are not in force.
     pub pending: PendingMemberChanges,
     /// Whether the member should be deleted, or should run whenever its cluster runs.
-    pub desired: ClusterMemberRunIntent,
+    pub desired: MemberDeletionIntent,
     /// The user's last one-off request, such as a reboot, until the member's agent has carried it out.
     pub order: Option<QueuedMemberOperation>,
     /// `DBInstanceStatus`.
@@ -45,7 +47,7 @@ pub struct ClusterMember {
     pub node: Option<NodeId>,
     /// The member's lifecycle state. The controller sets `Building` when the node stops responding or the epoch changes; the agent
     /// sets `Running` again.
-    pub state: CopyLifecycleState,
+    pub state: InstanceMemberLifecycle,
     /// Where its engine listens, chosen by its node.
     pub address: Option<SocketAddr>,
     /// The cluster epoch at which the member's engine runs: as the writer, or as a reader of that epoch's volume.
@@ -93,7 +95,7 @@ impl PendingMemberChanges {
 
 /// Whether a cluster's member should exist or be deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ClusterMemberRunIntent {
+pub enum MemberDeletionIntent {
     /// The member's engine runs whenever its cluster is meant to run.
     Running,
     /// `DeleteDBInstance`: the member's engine stops, its node removes its state, and then it is removed from the cluster's record.
@@ -114,11 +116,11 @@ impl ClusterMember {
             resource_id: crate::model::resource_id("db"),
             created_at: now,
             pending: PendingMemberChanges::default(),
-            desired: ClusterMemberRunIntent::Running,
+            desired: MemberDeletionIntent::Running,
             order: None,
             status: InstanceStatus::Creating,
             node: None,
-            state: CopyLifecycleState::Placed,
+            state: InstanceMemberLifecycle::Placed,
             address: None,
             following: None,
             incarnation: 0,
@@ -133,10 +135,10 @@ impl ClusterMember {
     /// Whether this DB instance's engine runs at this epoch of its cluster, according to the catalog.
     #[must_use]
     pub fn runs_at(&self, epoch: Epoch) -> bool {
-        self.state == CopyLifecycleState::Running
+        self.state == InstanceMemberLifecycle::Running
             && self.following == Some(epoch)
             && self.address.is_some()
-            && self.desired == ClusterMemberRunIntent::Running
+            && self.desired == MemberDeletionIntent::Running
     }
 }
 

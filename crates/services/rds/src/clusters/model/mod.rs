@@ -2,8 +2,8 @@
 //!
 //! Owns the record types, their versions, and what agents report. Must not know how they are reached or carried out.
 
-mod backup;
 mod cluster;
+mod continuous_backup;
 mod cross_region_source;
 mod custom_endpoint;
 mod global_membership;
@@ -20,17 +20,21 @@ mod trial_restore;
 mod volume;
 mod volume_copy;
 
-pub use backup::{ClusterContinuousBackup, LostVolumeBackup, VolumeLogChain, VolumeLogFileSeries};
 pub use cluster::{
     CREDENTIALS_OF_SOURCE, Cluster, ClusterEndpoints, ClusterFailover, QueuedClusterOperation,
     ReplicaClusterSource,
 };
+pub use continuous_backup::{
+    ClusterContinuousBackup, RetainedPreLossBackup, VolumeLogChain, VolumeLogFileSeries,
+};
 pub use cross_region_source::CrossRegionClusterSource;
 pub use custom_endpoint::{CustomEndpoint, CustomEndpointKind, CustomEndpointMembers};
-pub use global_membership::{GlobalMembership, SecondaryRebuild, WriteHistoryId, WriterDemotion};
+pub use global_membership::{
+    GlobalMembership, GlobalPrimaryDemotion, SecondaryRebuild, WriteHistoryId,
+};
 pub use major_upgrade::{ClusterMajorUpgrade, ClusterUpgradeHistory};
 pub use member::{
-    ClusterMember, ClusterMemberRunIntent, MemberIdentifierIndex, PendingMemberChanges,
+    ClusterMember, MemberDeletionIntent, MemberIdentifierIndex, PendingMemberChanges,
     QueuedMemberOperation,
 };
 pub use parameter_group::ClusterParameterGroup;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 
 use crate::clusters::model::{Cluster, ClusterMember};
-use crate::model::CopyLifecycleState;
+use crate::model::InstanceMemberLifecycle;
 use crate::offerings::{InstanceClass, find_class};
 
 /// The class of a member whose capacity follows its load.
@@ -93,7 +93,7 @@ impl ClusterMember {
     /// Whether this serverless member is paused and its engine has stopped.
     #[must_use]
     pub fn sleeps(&self) -> bool {
-        self.is_paused() && self.state == CopyLifecycleState::Stopped
+        self.is_paused() && self.state == InstanceMemberLifecycle::Stopped
     }
 }
 

@@ -6,9 +6,9 @@
 //! - A writer that resumes from a pause opens the volume at an epoch that nobody has had.
 
 use crate::clusters::model::{AutoPauseState, Cluster};
-use crate::clusters::record_changes::endpoints::routes;
+use crate::clusters::record_changes::derived_endpoints::routes;
 use crate::clusters::record_changes::{MemberAgentAtEpoch, member_at, set_state};
-use crate::model::CopyLifecycleState;
+use crate::model::InstanceMemberLifecycle;
 
 /// Resumes the paused members for which `is_needed` holds, along with the writer and the members that pause with it. None if no
 /// needed member is paused.
@@ -40,7 +40,7 @@ pub fn member_falls_asleep(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>) -> Op
     let mut record = cluster.clone();
     set_state(
         member_at(&mut record, at).filter(|member| member.is_paused())?,
-        CopyLifecycleState::Building,
+        InstanceMemberLifecycle::Building,
         at.now,
     );
     record.serving.take_if(|_| cluster.is_writer(at.member));
@@ -53,7 +53,7 @@ pub fn member_sleeps(cluster: &Cluster, at: &MemberAgentAtEpoch<'_>) -> Option<C
     let mut record = cluster.clone();
     set_state(
         member_at(&mut record, at)?,
-        CopyLifecycleState::Stopped,
+        InstanceMemberLifecycle::Stopped,
         at.now,
     );
     if cluster.is_writer(at.member) {

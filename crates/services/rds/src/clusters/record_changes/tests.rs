@@ -39,7 +39,7 @@ fn each_endpoint_leads_where_its_name_says() {
 #[test]
 fn the_reader_endpoint_leads_to_the_writer_when_no_reader_runs() {
     let mut cluster = cluster(2);
-    cluster.members.get_mut("m2").unwrap().state = CopyLifecycleState::Building;
+    cluster.members.get_mut("m2").unwrap().state = InstanceMemberLifecycle::Building;
     assert_eq!(targets(&cluster, "rds-cluster-ro:c"), [address(1)]);
 }
 
@@ -50,7 +50,7 @@ fn readers_go_on_while_another_member_takes_over_and_nobody_is_led_to_a_writer()
     cluster.epoch = Epoch(4);
     cluster.writer = Some("m2".into());
     for concerned in ["m1", "m2"] {
-        cluster.members.get_mut(concerned).unwrap().state = CopyLifecycleState::Building;
+        cluster.members.get_mut(concerned).unwrap().state = InstanceMemberLifecycle::Building;
     }
     let after = endpoints("c", &cluster);
     assert_eq!(after["rds:m3"], before["rds:m3"], "its connections stay");
@@ -158,12 +158,12 @@ fn an_agent_says_nothing_that_the_record_says_already() {
 fn a_member_lets_go_only_when_it_is_deleted() {
     let mut cluster = cluster(2);
     assert_eq!(member_cleaned_up(&cluster, "m2", kept('b')), None);
-    cluster.members.get_mut("m2").unwrap().desired = ClusterMemberRunIntent::Deleted;
+    cluster.members.get_mut("m2").unwrap().desired = MemberDeletionIntent::Deleted;
     assert_eq!(member_cleaned_up(&cluster, "m2", kept('a')), None);
     let record = member_cleaned_up(&cluster, "m2", kept('b')).unwrap();
     assert_eq!(record.members["m2"].node, None);
-    cluster.members.get_mut("m2").unwrap().desired = ClusterMemberRunIntent::Running;
-    cluster.members.get_mut("m1").unwrap().desired = ClusterMemberRunIntent::Deleted;
+    cluster.members.get_mut("m2").unwrap().desired = MemberDeletionIntent::Running;
+    cluster.members.get_mut("m1").unwrap().desired = MemberDeletionIntent::Deleted;
     assert!(
         !may_stop_deleted_member(&cluster, "m1"),
         "the writer waits for another"

@@ -14,7 +14,7 @@ use crate::host::config::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, BUSY_WITHIN, VOT
 use crate::host::log::codec::{MetadataRowKind, encode};
 use crate::host::log::writer::QueuedLogWrite;
 use crate::host::openraft_type_config::{
-    HostedLogEntry, LogId, SnapshotMeta, StorageError, Types, Vote,
+    LogId, OpenraftLogEntry, SnapshotMeta, StorageError, Types, Vote,
 };
 
 const VOTE_SETTLES_MAX: Duration = Duration::from_millis(VOTE_TIMEOUT_MS);
@@ -27,7 +27,7 @@ impl RaftLogReader<Types> for GroupLog {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<HostedLogEntry>, StorageError> {
+    ) -> Result<Vec<OpenraftLogEntry>, StorageError> {
         let start = match range.start_bound() {
             Bound::Included(index) => *index,
             Bound::Excluded(index) => index + 1,
@@ -53,7 +53,7 @@ impl RaftLogReader<Types> for GroupLog {
         &mut self,
         start: u64,
         end: u64,
-    ) -> Result<Vec<HostedLogEntry>, StorageError> {
+    ) -> Result<Vec<OpenraftLogEntry>, StorageError> {
         let end = end.min(start + APPEND_ENTRIES_MAX);
         self.read(start, end, APPEND_BYTES_MAX).await
     }
@@ -128,16 +128,17 @@ impl RaftLogStorage<Types> for GroupLog {
         callback: LogFlushed<Types>,
     ) -> Result<(), StorageError>
     where
-        I: IntoIterator<Item = HostedLogEntry> + OptionalSend,
+        I: IntoIterator<Item = OpenraftLogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let entries: Vec<HostedLogEntry> = entries.into_iter().collect();
+        let entries: Vec<OpenraftLogEntry> = entries.into_iter().collect();
         for entry in &entries {
             if let EntryPayload::Normal(payload) = &entry.payload {
                 payload.note_logged();
             }
         }
-        let is_command = |entry: &HostedLogEntry| matches!(entry.payload, EntryPayload::Normal(_));
+        let is_command =
+            |entry: &OpenraftLogEntry| matches!(entry.payload, EntryPayload::Normal(_));
         let overlaps = self.leads() && entries.iter().all(is_command);
         let callback = if overlaps {
             callback.log_io_completed(Ok(()));

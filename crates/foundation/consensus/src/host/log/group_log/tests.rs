@@ -14,8 +14,8 @@ use crate::host::machine_adapter::{
     AppliedPosition, DurableMachineAdapter, StateMachineFlushTrigger,
 };
 use crate::host::openraft_type_config::{LeaderId, StoredMembership, Types};
-use crate::host::pending_snapshots::UninstalledSnapshotStore;
 use crate::host::poison::PoisonFlag;
+use crate::host::received_snapshot_files::UninstalledSnapshotStore;
 use crate::host::state_machine::{DurableStateMachine, LoggedCommand};
 use openraft::testing::{StoreBuilder, Suite};
 
@@ -88,7 +88,7 @@ impl RaftLogReader<Types> for SuiteLogWrapper {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<HostedLogEntry>, StorageError> {
+    ) -> Result<Vec<OpenraftLogEntry>, StorageError> {
         self.0.try_get_log_entries(range).await
     }
 }
@@ -114,7 +114,7 @@ impl RaftLogStorage<Types> for SuiteLogWrapper {
 
     async fn append<I>(&mut self, entries: I, done: LogFlushed<Types>) -> Result<(), StorageError>
     where
-        I: IntoIterator<Item = HostedLogEntry> + OptionalSend,
+        I: IntoIterator<Item = OpenraftLogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         self.0.append(entries, done).await

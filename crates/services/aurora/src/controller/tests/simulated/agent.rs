@@ -4,7 +4,7 @@ use quorate_base::{Epoch, NodeId};
 use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::clusters::record_changes::{self, MemberAgentAtEpoch};
-use quorate_rds::model::CopyLifecycleState;
+use quorate_rds::model::InstanceMemberLifecycle;
 
 use super::super::region::TestRegion;
 use super::storage::{GuaranteeViolation, InjectedBug, SimulatedVolume};
@@ -209,12 +209,14 @@ impl SimulatedAgent {
 
     async fn pause(&mut self, region: &TestRegion, storage: &mut SimulatedVolume) {
         let member = &self.view.members[&self.id];
-        if member.state == CopyLifecycleState::Running && self.engine != ObservedEngineState::Down {
+        if member.state == InstanceMemberLifecycle::Running
+            && self.engine != ObservedEngineState::Down
+        {
             let is_followed = self.view.is_writer(&self.id)
                 && self
                     .view
                     .readers()
-                    .any(|(_, reader)| reader.state == CopyLifecycleState::Running);
+                    .any(|(_, reader)| reader.state == InstanceMemberLifecycle::Running);
             self.change(region, |cluster, at| {
                 record_changes::member_falls_asleep(cluster, at)
                     .filter(|_| !is_followed && *cluster == self.view)

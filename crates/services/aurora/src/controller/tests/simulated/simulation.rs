@@ -10,7 +10,7 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{CatalogError, PlannedCatalogChange};
 use quorate_rds::clusters::fixture::NOW;
 use quorate_rds::clusters::model::{
-    CapacityInHalfAcus, Cluster, ClusterMemberRunIntent, ClusterStatus, QueuedClusterOperation,
+    CapacityInHalfAcus, Cluster, ClusterStatus, MemberDeletionIntent, QueuedClusterOperation,
     QueuedMemberOperation, SERVERLESS_CLASS, ServerlessScaling,
 };
 use quorate_rds::clusters::record_changes;
@@ -237,7 +237,7 @@ impl ClusterSimulation {
                     .extend(new_cluster(3).members.remove_entry(&id)),
                 (ClusterStatus::Available, Some(member), 1) => {
                     (member.desired, member.status) =
-                        (ClusterMemberRunIntent::Deleted, InstanceStatus::Deleting)
+                        (MemberDeletionIntent::Deleted, InstanceStatus::Deleting)
                 }
                 (ClusterStatus::Available, Some(member), 2 | 3) => {
                     member.order = Some(QueuedMemberOperation::Reboot)

@@ -7,7 +7,7 @@ use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::backups::fix_point;
 use crate::model::{
-    NodeFolderAndFeatures, TableBackupKind, TableBackupRecord, TableRecord, TableStatus,
+    DynamoDbNodeRecord, TableBackupKind, TableBackupRecord, TableRecord, TableStatus,
 };
 
 pub(super) fn no_table(name: &str) -> ApiError {
@@ -28,7 +28,7 @@ pub(super) async fn table(
 pub(super) async fn require_archive(context: &RequestContext<'_>) -> Result<(), ApiError> {
     if context
         .catalog()
-        .list::<NodeFolderAndFeatures>()
+        .list::<DynamoDbNodeRecord>()
         .await?
         .iter()
         .any(|node| node.record.has_archive)

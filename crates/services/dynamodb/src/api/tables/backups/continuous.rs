@@ -122,7 +122,7 @@ async fn switch(
 }
 
 /// A DynamoDB table that has point-in-time recovery enabled, with its continuous backup.
-pub(super) struct PitrEnabledTable {
+pub(super) struct TableWithContinuousBackup {
     pub(super) table: TableRecord,
     pub(super) backup: StoredRecord<TableBackupRecord>,
     /// A timestamp that covers all of the table's writes acknowledged so far. A restore or export to that time waits until the
@@ -135,17 +135,17 @@ pub(super) fn not_enabled(name: &str) -> ApiError {
     ApiError::dynamodb("PointInTimeRecoveryUnavailableException", why)
 }
 
-impl PitrEnabledTable {
+impl TableWithContinuousBackup {
     pub(super) async fn find(
         context: &RequestContext<'_>,
         name: &str,
-    ) -> Result<PitrEnabledTable, ApiError> {
+    ) -> Result<TableWithContinuousBackup, ApiError> {
         let table = begin_backup::table(context, name).await?.record;
         let backup = backup_of(context, &table)
             .await?
             .ok_or_else(|| not_enabled(name))?;
         let present = crate::backups::present(&context.region.calls, &table, &backup.record).await;
-        Ok(PitrEnabledTable {
+        Ok(TableWithContinuousBackup {
             table,
             backup,
             present,

@@ -5,13 +5,13 @@ use serde::de::DeserializeOwned;
 use quorate_base::{Arn, RegionName, Revision};
 use quorate_control::{CatalogError, StoredRecord};
 use quorate_kms::KeyUseError;
-use quorate_neighbours::{NeighbourError, NeighbourRegion};
+use quorate_neighbours::{CrossRegionCallError, NeighbourRegion};
 
 use super::begin_backup::no_table;
-use super::continuous::{PitrEnabledTable, not_enabled};
+use super::continuous::{TableWithContinuousBackup, not_enabled};
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::backups::cross_region_restore::{BACKUP, CrossRegionPitrSource, RECOVERY};
+use crate::backups::remote_restore_source::{BACKUP, CrossRegionPitrSource, RECOVERY};
 use crate::model::{BackupState, TableBackupRecord};
 
 /// A table or a backup of another region.
@@ -43,7 +43,7 @@ impl CrossRegionRestoreSource {
     ) -> Result<Option<A>, ApiError> {
         let neighbour = NeighbourRegion::new(&context.region.links, &self.region);
         neighbour.ask(method, &id).await.map_err(|error| {
-            if let NeighbourError::Failed(why) = &error
+            if let CrossRegionCallError::Failed(why) = &error
                 && KeyUseError::is_lock(why)
             {
                 return ApiError::validation(why);
@@ -82,11 +82,11 @@ impl CrossRegionRestoreSource {
     pub(super) async fn recoverable(
         &self,
         context: &RequestContext<'_>,
-    ) -> Result<PitrEnabledTable, ApiError> {
+    ) -> Result<TableWithContinuousBackup, ApiError> {
         let found = self.ask(context, RECOVERY, &self.name).await?;
         let CrossRegionPitrSource { table, backup } = found.ok_or_else(|| no_table(&self.name))?;
         let (backup, present) = backup.ok_or_else(|| not_enabled(&self.name))?;
-        Ok(PitrEnabledTable {
+        Ok(TableWithContinuousBackup {
             table,
             backup: unstored(backup),
             present,

@@ -11,7 +11,7 @@ use crate::api::constraints::{JsonFields, required};
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::response_format::seconds;
-use crate::api::tables::backups::continuous::PitrEnabledTable;
+use crate::api::tables::backups::continuous::TableWithContinuousBackup;
 use crate::api::tables::backups::export_import_common::{
     EXPORTS, ExportImportCommonParams, TEXT_CHARS_MAX, answer, new_id,
 };
@@ -43,7 +43,7 @@ pub(in crate::api::tables) async fn export(
         if let Some(earlier) = request.repeated(context, &EXPORTS).await? {
             return Ok(earlier);
         }
-        let source = PitrEnabledTable::find(context, name).await?;
+        let source = TableWithContinuousBackup::find(context, name).await?;
         context.require_key(&source.table)?;
         let of = source.point_in_time(point_in_time, BAD_TIME)?;
         let mut increment = increment;

@@ -8,7 +8,7 @@ use quorate_control::{StoredRecord, Txn, retry};
 use crate::api::constraints::{ConstraintViolations, JsonFields, required};
 use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
-use crate::api::tables::backups::continuous::PitrEnabledTable;
+use crate::api::tables::backups::continuous::TableWithContinuousBackup;
 use crate::api::tables::backups::cross_region::CrossRegionRestoreSource;
 use crate::api::tables::backups::on_demand;
 use crate::api::tables::create::{GLOBAL_KEYS_MAX, insert};
@@ -88,7 +88,7 @@ pub(in crate::api::tables) async fn to_point_in_time(
     let restored = retry(|| async {
         let source = match &far {
             Some(far) => far.recoverable(context).await?,
-            None => PitrEnabledTable::find(context, source).await?,
+            None => TableWithContinuousBackup::find(context, source).await?,
         };
         let from = BackupRestorePoint {
             region: far.as_ref().map(|far| far.region.clone()),

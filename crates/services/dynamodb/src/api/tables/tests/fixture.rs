@@ -8,7 +8,7 @@ use http::{HeaderMap, Method};
 use quorate_base::{AccountId, UnixMillis};
 use quorate_control::Catalog;
 use quorate_region::transport::RpcClient;
-use quorate_region::{CertificateAuthority, InitialRegionLayout, ProcessIdentity};
+use quorate_region::{CertificateAuthority, InitialRegionLayout, ProcessTlsIdentity};
 use quorate_wire::service::{AuthenticatedApiCall, AwsService};
 use serde_json::{Value, json};
 
@@ -16,7 +16,7 @@ use crate::api::{DynamoDbRegion, DynamoDbService, EmptyTableStats};
 use crate::controller::{ReplicaPlacer, decide_table};
 use crate::model::{PartitionRecord, PartitionState, TableNumberCounters, TableRecord};
 use crate::routing::{PartitionClient, RoutingTable};
-use crate::throttle::GatewayCapacityCache;
+use crate::throttle::GatewayPrefetchedCapacity;
 
 /// The test fixture: the DynamoDB service and its in-memory catalog.
 pub(super) struct ApiFixture {
@@ -38,7 +38,7 @@ impl ApiFixture {
             catalog: catalog.clone(),
             calls: Arc::new(calls(&catalog)),
             figures: Arc::new(EmptyTableStats),
-            limits: GatewayCapacityCache::default(),
+            limits: GatewayPrefetchedCapacity::default(),
             is_for_tests: false,
         };
         ApiFixture {
@@ -158,7 +158,7 @@ fn calls(catalog: &Catalog) -> PartitionClient {
         nodes: Vec::new(),
     };
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = ProcessIdentity::for_gateway(&ca, &map, "gateway-1").unwrap();
+    let identity = ProcessTlsIdentity::for_gateway(&ca, &map, "gateway-1").unwrap();
     let caller = Arc::new(RpcClient::new(&identity).unwrap());
     PartitionClient::new(caller, Arc::new(RoutingTable::new(catalog.view().clone())))
 }

@@ -2,7 +2,7 @@
 
 use crate::api::error::ApiError;
 use crate::api::tables::update::UpdateTableContext;
-use crate::model::{GlobalSecondaryIndexSpec, IndexStatus, TableRecord, TableStatus};
+use crate::model::{GsiCatalogDefinition, IndexStatus, TableRecord, TableStatus};
 
 impl UpdateTableContext<'_> {
     /// Checks the request against the table's changes in progress.
@@ -56,7 +56,7 @@ impl UpdateTableContext<'_> {
         let Some(first) = requested.next() else {
             return Ok(());
         };
-        let other = |index: &GlobalSecondaryIndexSpec| match index.status {
+        let other = |index: &GsiCatalogDefinition| match index.status {
             IndexStatus::Creating => first.delete.is_none() || index.name != first.name(),
             IndexStatus::Deleting => true,
             IndexStatus::Updating | IndexStatus::Active => false,

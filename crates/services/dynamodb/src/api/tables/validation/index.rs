@@ -11,7 +11,7 @@ use crate::api::tables::validation::keys::{
 };
 use crate::api::tables::validation::throughput::{self, ThroughputSettingTarget};
 use crate::model::{
-    AttributeDefinition, GlobalSecondaryIndexSpec, IndexBackfillState, IndexNumber, IndexStatus,
+    AttributeDefinition, GsiCatalogDefinition, IndexBackfillState, IndexNumber, IndexStatus,
     KeySchemaEntry, LocalSecondaryIndexSpec, Projection, TableBillingMode,
 };
 
@@ -28,7 +28,7 @@ const PROJECTED_MAX: usize = 100;
 #[derive(Debug)]
 pub(in crate::api::tables) struct NewTableIndexes {
     pub(in crate::api::tables) local: Vec<LocalSecondaryIndexSpec>,
-    pub(in crate::api::tables) global: Vec<GlobalSecondaryIndexSpec>,
+    pub(in crate::api::tables) global: Vec<GsiCatalogDefinition>,
     pub(in crate::api::tables) last: IndexNumber,
 }
 
@@ -87,7 +87,7 @@ pub(in crate::api::tables) fn one_global(
     table: IndexValidationContext<'_>,
     request: &IndexDefinitionRequest<'_>,
     number: IndexNumber,
-) -> Result<GlobalSecondaryIndexSpec, ApiError> {
+) -> Result<GsiCatalogDefinition, ApiError> {
     let name = request.name.unwrap_or_default();
     let keys = elements(request);
     multi_attribute_key(&keys, SIDE_MAX)?;
@@ -99,7 +99,7 @@ pub(in crate::api::tables) fn one_global(
         request.on_demand,
         request.warm,
     )?;
-    Ok(GlobalSecondaryIndexSpec {
+    Ok(GsiCatalogDefinition {
         number,
         name: name.to_owned(),
         keys,
