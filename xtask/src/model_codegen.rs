@@ -132,8 +132,9 @@ fn input(
     types: BTreeMap<&str, BTreeSet<&str>>,
     refused: &BTreeMap<String, String>,
 ) -> Result<String> {
-    let mut fields =
-        String::from("use quorate_wire::frame::Member;\n\n#[rustfmt::skip]\npub struct Input {\n");
+    let mut fields = String::from(
+        "use quorate_wire::framework::TrackedParameter;\n\n#[rustfmt::skip]\npub struct Input {\n",
+    );
     let mut code = String::from("}\n\nquorate_wire::input! {\n");
     for (name, mut kinds) in types {
         // Two operations may use one parameter name for lists with different element types. The general JSON type then serves both.
@@ -143,7 +144,7 @@ fn input(
         ensure!(kinds.len() == 1, "{name} has several types: {kinds:?}");
         let field = name.to_snake_case();
         fields += &format!(
-            "    pub(crate) {field}: Member<{}>,\n",
+            "    pub(crate) {field}: TrackedParameter<{}>,\n",
             String::from_iter(kinds)
         );
         code += &format!("    {field} = {name:?};\n");
@@ -163,7 +164,7 @@ fn rust_type(model: &Value, member: &str, reference: &Value) -> &'static str {
     let own = shape(model, reference);
     let holds_texts = |part: &str| shape(model, &own[part])["type"] == "string";
     match own["type"].as_str().unwrap_or_default() {
-        _ if member.eq_ignore_ascii_case("tags") => "quorate_wire::frame::TagList",
+        _ if member.eq_ignore_ascii_case("tags") => "quorate_wire::framework::TagList",
         "string" | "blob" => "String",
         "boolean" => "bool",
         "integer" | "long" => "i64",

@@ -17,7 +17,8 @@ use quorate_wire::call_permissions::{
 use quorate_wire::error::ApiRequestRejection;
 use quorate_wire::service::AuthenticatedApiCall;
 
-/// The RPC that asks a resource's region to complete a required permission (a [`RequiredPermission`]) with the resource's tags, policy and key.
+/// The RPC that asks a resource's region to complete a required permission (a [`RequiredPermission`]) with the resource's tags,
+/// policy and key.
 const COMPLETE: &str = "access.complete";
 const ABSENT_KEYS_MAX: usize = 10_000;
 

@@ -1,4 +1,5 @@
-//! The receivers of SNS topics: webhooks, or the forwarded SNS. Only the configuration names a URL; an alarm or a subscription chooses among those.
+//! The receivers of SNS topics: webhooks, or the forwarded SNS. Only the configuration names a URL; an alarm or a subscription
+//! chooses among those.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

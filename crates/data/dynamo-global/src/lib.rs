@@ -1,8 +1,8 @@
 //! The replication protocol between the regions of a global table (`docs/design/global-tables.md`).
 //!
 //! Owns who is a member, how writes travel, when tombstones may be purged, and how two regions agree on a write in strong mode.
-//! Must not know of Raft, the catalog or the network: a node and the simulator each bring those, as [`PartitionLeaderHandle`], [`PartitionRouter`] and
-//! [`GossipIo`].
+//! Must not know of Raft, the catalog or the network: a node and the simulator each bring those, as [`PartitionLeaderHandle`],
+//! [`PartitionRouter`] and [`GossipIo`].
 
 mod background_work;
 mod clock_slew;

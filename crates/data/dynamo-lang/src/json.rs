@@ -1,7 +1,8 @@
 //! Attribute values on the wire: DynamoDB's JSON, `{"S":"x"}`, read and written without a tree in between.
 //!
 //! Owns AWS's error messages for a malformed value. Must not know which request a value belongs to: a request is a serde struct
-//! with [`WireAttributeValue`], [`WireItem`] and [`WireExpressionValues`] in it, and its error goes through [`AttributeValueJsonError::from`].
+//! with [`WireAttributeValue`], [`WireItem`] and [`WireExpressionValues`] in it, and its error goes through
+//! [`AttributeValueJsonError::from`].
 
 mod read;
 mod sets;

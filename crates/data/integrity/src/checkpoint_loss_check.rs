@@ -203,7 +203,8 @@ impl DataFolderCheckpointBaseline {
         Ok(next)
     }
 
-    /// The files that lack something of this extent. The WAL since may account for that: see [`DroppedFileWalSearch`](crate::DroppedFileWalSearch).
+    /// The files that lack something of this extent. The WAL since may account for that: see
+    /// [`DroppedFileWalSearch`](crate::DroppedFileWalSearch).
     /// Blocks.
     ///
     /// # Errors

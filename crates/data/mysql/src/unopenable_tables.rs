@@ -67,7 +67,8 @@ impl RunningMysql {
         Ok(bad)
     }
 
-    /// The missing definitions of tables that InnoDB has, and of the server's own. MariaDB lists its tables by these files, and so forgets such a table.
+    /// The missing definitions of tables that InnoDB has, and of the server's own. MariaDB lists its tables by these files, and so
+    /// forgets such a table.
     async fn lost_definitions(
         &self,
         only: Option<&[PathBuf]>,

@@ -74,8 +74,8 @@ impl ControlData {
         self.state == "shut down" || self.state == "shut down in recovery"
     }
 
-    /// The minimum settings of a primary. It does not start if it finds more prepared transactions than it allows, in its files or in the WAL
-    /// that it replays, and a restored database has the default parameter group.
+    /// The minimum settings of a primary. It does not start if it finds more prepared transactions than it allows, in its files or
+    /// in the WAL that it replays, and a restored database has the default parameter group.
     #[must_use]
     pub fn floors_of_primary(&self, paths: &MemberPaths) -> BTreeMap<String, u64> {
         let may_find_some = paths.may_have_prepared() || !self.shut_down();

@@ -1,8 +1,8 @@
 //! MariaDB on a mounted file system, and after crashes of it, with pages written once: no crash may leave half of one. The same
 //! with MySQL, where PATH leads to one. `QUORATE_VOLUME_FS_PATH` replaces PATH.
 //!
-//! `QUORATE_VOLUME_FS_ROUNDS` says how many crashes are tried (2 when it is absent), `QUORATE_VOLUME_FS_SECONDS` for how long each of them is
-//! written to (2).
+//! `QUORATE_VOLUME_FS_ROUNDS` says how many crashes are tried (2 when it is absent), `QUORATE_VOLUME_FS_SECONDS` for how long each
+//! of them is written to (2).
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 

@@ -1,7 +1,7 @@
 //! PostgreSQL on a mounted file system, and after crashes of it.
 //!
-//! `QUORATE_VOLUME_FS_ROUNDS` says how many crashes are tried in each setting (2 when it is absent), `QUORATE_VOLUME_FS_SECONDS` for how long
-//! each of them is written to (2).
+//! `QUORATE_VOLUME_FS_ROUNDS` says how many crashes are tried in each setting (2 when it is absent), `QUORATE_VOLUME_FS_SECONDS`
+//! for how long each of them is written to (2).
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 

@@ -1,6 +1,7 @@
 //! Has the kernel copy the first packet of each connection to other hosts on the link, before it answers that packet.
 //!
-//! The copies leave even while this process is paused or dying. They have an Ethernet type of their own, so no kernel routes or answers them.
+//! The copies leave even while this process is paused or dying. They have an Ethernet type of their own, so no kernel routes or
+//! answers them.
 
 use std::collections::BTreeSet;
 use std::io;

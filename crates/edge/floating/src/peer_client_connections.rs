@@ -1,6 +1,7 @@
 //! The record of the connections that other hosts have at floating addresses. Pure.
 //!
-//! A holder's kernel copies each SYN to the other hosts, and the holder lists all connections from time to time. Only such a list removes any.
+//! A holder's kernel copies each SYN to the other hosts, and the holder lists all connections from time to time. Only such a list
+//! removes any.
 //! So the record outlasts a silent holder, for as long as that takes.
 
 use std::collections::HashMap;

@@ -34,8 +34,8 @@ pub(crate) fn register(folder: &Path, db: &Arc<fjall::Database>) {
     open.insert(folder.to_owned(), Arc::downgrade(db));
 }
 
-/// Compares the manifests, tables and journals of the database that is open in `folder`, if one is, with their checksums. Returns the damage
-/// that it finds. Blocks.
+/// Compares the manifests, tables and journals of the database that is open in `folder`, if one is, with their checksums. Returns
+/// the damage that it finds. Blocks.
 ///
 /// # Errors
 /// When a file cannot be read for another reason than damage.

@@ -140,8 +140,8 @@ pub fn with_tagging(
 
 /// The interface for fetching a resource's IAM context from the region and service that own it.
 pub trait ResourceIamContextLookup: Send + Sync {
-    /// Asks the service that owns a resource for the facts, such as tags, that a required permission's [`OwnerDataToFetch`] names. `from` is
-    /// the called region. The returned permissions replace this one, and may need lookups too.
+    /// Asks the service that owns a resource for the facts, such as tags, that a required permission's [`OwnerDataToFetch`] names.
+    /// `from` is the called region. The returned permissions replace this one, and may need lookups too.
     fn complete<'a>(
         &'a self,
         from: &'a RegionName,

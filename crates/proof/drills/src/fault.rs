@@ -80,8 +80,8 @@ pub trait DrillFaultInjector: Send + Sync {
         instance: &'a str,
     ) -> BoxedFuture<'a, anyhow::Result<()>>;
 
-    /// Heals the fault: restarts killed processes, and resumes stopped ones. Not called for [`DrillFaultKind::KillEngine`], which the region
-    /// heals itself.
+    /// Heals the fault: restarts killed processes, and resumes stopped ones. Not called for [`DrillFaultKind::KillEngine`], which
+    /// the region heals itself.
     fn heal<'a>(
         &'a self,
         fault: DrillFaultKind,

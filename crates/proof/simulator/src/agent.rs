@@ -308,7 +308,8 @@ impl Simulation {
         self.reconcile_sync_standby(node, database)
     }
 
-    /// Decides whether the primary starts or stops waiting for its standby. Models `SyncStandbyTracker::update_view` and `TrackedParameter::reconcile_sync_standby`.
+    /// Decides whether the primary starts or stops waiting for its standby. Models `SyncStandbyTracker::update_view` and
+    /// `TrackedParameter::reconcile_sync_standby`.
     fn reconcile_sync_standby(
         &mut self,
         node: usize,

@@ -1,5 +1,5 @@
-//! A simulated session of a volume's `WriterStateMachine`. It generates atomic groups of page changes, sends their log records until a write
-//! quorum has them, and handles the segments' replies.
+//! A simulated session of a volume's `WriterStateMachine`. It generates atomic groups of page changes, sends their log records
+//! until a write quorum has them, and handles the segments' replies.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

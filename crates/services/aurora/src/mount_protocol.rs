@@ -55,8 +55,8 @@ pub enum MountMode {
         /// Whether the cluster has no writer that this reader could catch up from. The reader's snapshot of the volume must then
         /// include all acknowledged writes.
         alone: bool,
-        /// Whether the reader's mount can switch to newer snapshots of the volume and be promoted ([`ReaderMountControlMessage`]s). That needs an
-        /// engine that keeps its files equal to the writer's, block by block.
+        /// Whether the reader's mount can switch to newer snapshots of the volume and be promoted ([`ReaderMountControlMessage`]s).
+        /// That needs an engine that keeps its files equal to the writer's, block by block.
         follows: bool,
     },
 }

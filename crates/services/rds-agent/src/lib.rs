@@ -1,7 +1,7 @@
 //! The agent: runs in each node, and reconciles the members that the catalog places there.
 //!
-//! Owns its node's engines and their data folders. Must not decide: `decide::member_state` and `decide::sync_replication` choose the next step, and
-//! the agent executes it and reports.
+//! Owns its node's engines and their data folders. Must not decide: `decide::member_state` and `decide::sync_replication` choose
+//! the next step, and the agent executes it and reports.
 //!
 //! Each step starts from the state on disk and in the catalog, so an agent that was killed resumes where it was.
 

@@ -15,7 +15,8 @@ use crate::member_state::LocalMember;
 use crate::reconcile_loop::ReconcileError;
 
 impl LocalMember {
-    /// Verifies the log and the files if `step` would start an engine on it. Returns true if the copy is short, and the step must not be taken.
+    /// Verifies the log and the files if `step` would start an engine on it. Returns true if the copy is short, and the step must
+    /// not be taken.
     pub(crate) async fn recovers_short(
         &self,
         assignment: &MemberAssignment,

@@ -49,7 +49,8 @@ pub type SnapshotChunkPacker =
     ChunkPacker<Box<dyn FnMut(CompletedChunkPack) -> io::Result<()> + Send>>;
 
 /// Uploads the files that `fill` adds, as archive objects (packs) whose names begin with `stem`. Chunks that the snapshot `earlier`
-/// has are not stored again; with `true` beside it, only once their packs were verified. The new snapshot is complete once its manifest is stored too.
+/// has are not stored again; with `true` beside it, only once their packs were verified. The new snapshot is complete once its
+/// manifest is stored too.
 pub async fn store_packs(
     archive: &Archive,
     stem: &str,

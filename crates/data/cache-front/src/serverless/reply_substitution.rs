@@ -56,7 +56,8 @@ impl ReplySubstitutionTag {
         format!("front:{}:{}", self.0 as u8, self.1)
     }
 
-    /// Recovers the proxy's request tag from the server's unknown-command error, which quotes the fake command of [`ReplySubstitutionTag::name`].
+    /// Recovers the proxy's request tag from the server's unknown-command error, which quotes the fake command of
+    /// [`ReplySubstitutionTag::name`].
     pub(super) fn of_refusal(line: &[u8]) -> Option<ReplySubstitutionTag> {
         ReplySubstitutionTag::parse(line.strip_prefix(b"-ERR unknown command 'front:")?)
     }

@@ -8,8 +8,8 @@ use crate::field_cursor::text;
 use crate::pool::PoolKey;
 use crate::session_error::{Result, SessionError};
 
-/// Its rows are those of [`NonDefaultSessionSettings::add`]. It leaves out what only an administrator may change, since no session could restore
-/// that.
+/// Its rows are those of [`NonDefaultSessionSettings::add`]. It leaves out what only an administrator may change, since no session
+/// could restore that.
 pub(super) const READ_DEFAULTS: &str = "\
 SELECT name, pg_catalog.encode(pg_catalog.convert_to(pg_catalog.current_setting(name), 'UTF8'), 'hex'), \
   COALESCE(pg_catalog.encode(pg_catalog.convert_to(CASE name WHEN 'role' THEN 'none' ELSE boot_val END, 'UTF8'), 'hex'), '00'), \

@@ -83,7 +83,8 @@ pub struct ResourceLifecycleDefinition {
     pub(super) delete: Option<ApiCallDefinition>,
     /// Parameters added to the delete call to request a final snapshot.
     pub(super) snapshot: Value,
-    /// Properties, or paths in its description, that mark the resource as a replica or cluster member. Its data and snapshots then belong to another resource.
+    /// Properties, or paths in its description, that mark the resource as a replica or cluster member. Its data and snapshots then
+    /// belong to another resource.
     secondary: Vec<String>,
     default_policy: RemovalPolicy,
     /// The JSON path of the resource in the describe call's response.

@@ -1,6 +1,7 @@
 //! The resource types that Quorate creates through public APIs.
 //!
-//! The `.toml` files say which calls a type takes, and have the rules of its properties. `facts.json` has AWS's side: properties, attributes and request parameters.
+//! The `.toml` files say which calls a type takes, and have the rules of its properties. `facts.json` has AWS's side: properties,
+//! attributes and request parameters.
 //! A resource's properties become *settings*, which have the API's names. Each call moves the applied settings towards the wanted ones.
 
 mod api_request_builder;

@@ -4,8 +4,8 @@
 //! valid. Shared blocks stay where they are. A crash leaves the former writer's files or the reader's, never a mixture.
 //!
 //! The reader's locally written pages that have a matching block in the volume are written back in the background. Until then the
-//! volume has the former writer's version of them, from which the engine's recovery can rebuild them. `overlay::ProtectedCheckpointBytes` keeps
-//! that true.
+//! volume has the former writer's version of them, from which the engine's recovery can rebuild them.
+//! `overlay::ProtectedCheckpointBytes` keeps that true.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;

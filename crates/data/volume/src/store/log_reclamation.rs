@@ -31,10 +31,10 @@ const SEGMENT_BYTES: u64 = 128;
 type PageFlushLsnsBySegment = HashMap<u32, Lsn>;
 
 impl SegmentStore {
-    /// Removes the oldest log files while the log exceeds both [`super::SegmentStoreOptions::log_bytes_kept`] and three times its live data, or
-    /// has too many small files. Their uncoalesced records and state entries are first rewritten to the log's end. Also frees the
-    /// space of segments that were dropped. [`SegmentStore::coalesce`] calls it; a node whose segments only take states calls it by
-    /// itself now and then. Blocks on disks.
+    /// Removes the oldest log files while the log exceeds both [`super::SegmentStoreOptions::log_bytes_kept`] and three times its
+    /// live data, or has too many small files. Their uncoalesced records and state entries are first rewritten to the log's end.
+    /// Also frees the space of segments that were dropped. [`SegmentStore::coalesce`] calls it; a node whose segments only take
+    /// states calls it by itself now and then. Blocks on disks.
     ///
     /// # Errors
     /// `BadRecord` when a record that is needed is damaged: repair it. Else when the store has stopped.

@@ -21,8 +21,8 @@
 //! - `append`, `synced`, `headers`, `extent` and `usage` do not block on disks. All else does: from a task, call it through
 //!   `tokio::task::spawn_blocking`.
 //!
-//! Owns the folder: `log/`, `durable-end`, `page-files/` and their index `pages/`. Must not know quorums, completeness, epochs beyond comparing them: the caller says
-//! which records are void, what may be coalesced, and who reads where.
+//! Owns the folder: `log/`, `durable-end`, `page-files/` and their index `pages/`. Must not know quorums, completeness, epochs
+//! beyond comparing them: the caller says which records are void, what may be coalesced, and who reads where.
 //!
 //! Invariants
 //! - After a write or a sync that failed every call fails: nothing is tried again. The process should end and open anew.

@@ -3,7 +3,8 @@
 //!
 //! Invariants
 //! - Every value is written encrypted, with its key as associated data.
-//! - A value that does not decrypt counts as an older release's plaintext until [`DatabaseAwaitingEncryption::encrypt`] has finished. Afterwards
+//! - A value that does not decrypt counts as an older release's plaintext until [`DatabaseAwaitingEncryption::encrypt`] has
+//!   finished. Afterwards
 //!   it counts as corruption.
 
 #![expect(

@@ -67,8 +67,8 @@ impl AuthenticatedRpcCaller {
         }
     }
 
-    /// Whether the call came on a dedicated low-latency connection (a [`super::BlockingRpcClient`]). Its handler then has a thread to itself,
-    /// and may block.
+    /// Whether the call came on a dedicated low-latency connection (a [`super::BlockingRpcClient`]). Its handler then has a thread
+    /// to itself, and may block.
     #[must_use]
     pub fn is_on_lane(&self) -> bool {
         self.is_on_lane

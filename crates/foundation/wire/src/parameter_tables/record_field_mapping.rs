@@ -75,8 +75,9 @@ impl ParameterBackedRecord for UnmappedParameters {
     }
 }
 
-/// Implements [`ParameterBackedRecord`] for a catalog record, by mapping each request parameter to a field. `_` names the field that stores all
-/// other parameters, if there is one. The parameters under `computed` appear in responses, but are not set from requests.
+/// Implements [`ParameterBackedRecord`] for a catalog record, by mapping each request parameter to a field. `_` names the field
+/// that stores all other parameters, if there is one. The parameters under `computed` appear in responses, but are not set from
+/// requests.
 #[macro_export]
 macro_rules! holder {
     ($record:ty as $it:ident { $($($name:literal)|+ => $field:expr,)* $(_ => $others:expr,)? }

@@ -16,7 +16,8 @@ use crate::agent::member_state::LocalMember;
 use crate::agent::reconcile_loop::ReconcileError;
 use crate::model::{MemberLifecycleState, Shard};
 
-/// The RPC method. It takes a replica's [folder](super::member_folder_encryption) and a [`ReplicaDataPreservationRequest`], and returns whether that has keys.
+/// The RPC method. It takes a replica's [folder](super::member_folder_encryption) and a [`ReplicaDataPreservationRequest`], and
+/// returns whether that has keys.
 pub const REPLICA_METHOD: &str = "cache.lacking-primary";
 /// A replica that takes longer keeps its last save. The cache is down meanwhile.
 const SAVE_WAIT: Duration = Duration::from_secs(20);

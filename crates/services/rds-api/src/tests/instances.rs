@@ -21,6 +21,7 @@ async fn creation_writes_an_intent_and_an_endpoint_together() {
 
     let instance = world.instance("orders").await;
     assert_eq!(instance.desired, DesiredInstanceState::Running);
+    assert!(instance.storage.is_limit);
     assert_eq!(instance.settings.parameter_group, "default.postgres16");
     assert!(instance.resource_id.starts_with("db-") && instance.resource_id.len() == 29);
     let endpoint = world

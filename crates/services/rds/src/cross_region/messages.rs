@@ -12,14 +12,14 @@ use crate::model::{
     ArchivedLogOffset, Instance, InstanceSettings, RemoteFollowerRegistration, Snapshot,
 };
 
-/// The cross-region RPC that looks up an instance, cluster or snapshot. It takes a [`CrossRegionLookupRequest`], and returns the record if there is
-/// one.
+/// The cross-region RPC that looks up an instance, cluster or snapshot. It takes a [`CrossRegionLookupRequest`], and returns the
+/// record if there is one.
 pub const FIND: &str = "rds.find";
-/// The RPC with which a region polls the source instance of its replica or replicated backups. It takes a [`SourcePollRequest`], and returns
-/// [`SourcePollResponse`].
+/// The RPC with which a region polls the source instance of its replica or replicated backups. It takes a [`SourcePollRequest`],
+/// and returns [`SourcePollResponse`].
 pub(super) const VISIT: &str = "rds.visit";
-/// The RPC with which a replica cluster polls its source in another region. It takes a [`SourcePollRequest`], and returns a [`PolledSourceCluster`]
-/// if replication can continue.
+/// The RPC with which a replica cluster polls its source in another region. It takes a [`SourcePollRequest`], and returns a
+/// [`PolledSourceCluster`] if replication can continue.
 pub(super) const VISIT_CLUSTER: &str = "rds.visit-cluster";
 /// The RPC that deregisters a cross-region replica or backup replication at its source. It takes the id of the ended `Following`
 /// record.

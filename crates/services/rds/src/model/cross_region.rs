@@ -68,7 +68,8 @@ impl Record for CrossRegionInstanceSource {
     const VERSION: u32 = 1;
 }
 
-/// Records that another region replicates from an instance or cluster in this region. Id in the catalog: [`RemoteFollowerRegistration::id`].
+/// Records that another region replicates from an instance or cluster in this region. Id in the catalog:
+/// [`RemoteFollowerRegistration::id`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoteFollowerRegistration {
     /// The region that replicates from this region's instance or cluster.

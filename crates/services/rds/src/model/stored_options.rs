@@ -1,4 +1,5 @@
-//! Options of AWS's that do not change how an engine runs. Most have no effect; `monitored_instances` reads those for logs and Performance Insights.
+//! Options of AWS's that do not change how an engine runs. Most have no effect; `monitored_instances` reads those for logs and
+//! Performance Insights.
 
 use serde::{Deserialize, Serialize};
 

@@ -89,7 +89,8 @@ pub(in crate::agent) trait PhysicallyReplicatedServer: Send + Sync {
 /// The engine-specific operations on an Aurora member that need no running server.
 #[async_trait]
 pub(in crate::agent) trait OfflineMemberOperations: Sync {
-    /// Whether this engine's readers share the writer's files by physical replication, so that its servers are [`PhysicallyReplicatedServer`]s.
+    /// Whether this engine's readers share the writer's files by physical replication, so that its servers are
+    /// [`PhysicallyReplicatedServer`]s.
     fn shares_files(&self) -> bool;
 
     /// Initializes an empty database on the mounted volume.

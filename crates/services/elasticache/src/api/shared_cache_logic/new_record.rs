@@ -79,7 +79,8 @@ impl NewCachePlan {
         }
     }
 
-    /// Gives an opened copy the logins, security groups and encryption of its cache. A token is known only by its hash, so no request could.
+    /// Gives an opened copy the logins, security groups and encryption of its cache. A token is known only by its hash, so no
+    /// request could.
     async fn inherit_protection(&mut self, context: &RequestContext<'_>) -> Result<()> {
         let source = match &self.restore_from {
             Some(name) => context.read::<Snapshot>(name).await?,
