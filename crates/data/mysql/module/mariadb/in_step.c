@@ -36,8 +36,12 @@
 /* my_command.h */
 #define COM_BINLOG_DUMP 18
 #define COM_DAEMON 29
+#define COM_SLAVE_IO 252
 #define UNSYNCED_MAX 8
 #define ACK_POLL_MS 250
+/* `rpl_semi_sync_slave_kill_conn_timeout` in `base_settings.rs`, and the time that it is cut to. */
+#define KILL_TIMEOUT_MS 1000
+#define SHORT_KILL_TIMEOUT_MS 100
 
 typedef void THD;
 
@@ -47,6 +51,7 @@ static const volatile unsigned long *limit, *alone, *answered;
 static THD *(*current_thd)(void);
 static int (*current_command)(THD *thd);
 static const char *(*user_name)(THD *thd);
+static const volatile unsigned *net_timeout_s;
 static int is_complete;
 
 static ssize_t (*next_write)(int file, const void *from, size_t bytes);
@@ -78,6 +83,7 @@ __attribute__((constructor)) static void find(void)
 	current_thd = dlsym(RTLD_DEFAULT, "_current_thd");
 	current_command = dlsym(RTLD_DEFAULT, "thd_current_command");
 	user_name = dlsym(RTLD_DEFAULT, "thd_user_name");
+	net_timeout_s = dlsym(RTLD_DEFAULT, "slave_net_timeout");
 	is_complete = waits && limit && alone && answered && answers && current_thd && current_command && user_name;
 }
 
@@ -90,11 +96,20 @@ static int may_read_acknowledgements(void)
 /*
  * An ending dump thread waits for the ACK receiver, but does not wake it from its poll. After a cut link no packet does either.
  * The standby's next connection then waits for that thread for ever, and can block clients' logins.
+ *
+ * A standby's stopped receiver logs in to its primary once more, to end the dump thread there. A promotion waits for that, and
+ * the shortest timeout that MariaDB can be given for a silent primary is a second.
  */
 static int poll_timeout(int requested)
 {
-	THD *thd = is_complete && requested < 0 ? current_thd() : NULL;
-	return thd != NULL && current_command(thd) == COM_DAEMON ? ACK_POLL_MS : requested;
+	THD *thd = is_complete && (requested < 0 || requested == KILL_TIMEOUT_MS) ? current_thd() : NULL;
+	if (thd == NULL)
+		return requested;
+	if (requested < 0)
+		return current_command(thd) == COM_DAEMON ? ACK_POLL_MS : requested;
+	/* A receiver's other polls have `slave_net_timeout`. */
+	int is_last_login = current_command(thd) == COM_SLAVE_IO && net_timeout_s && *net_timeout_s * 1000ul != KILL_TIMEOUT_MS;
+	return is_last_login ? SHORT_KILL_TIMEOUT_MS : requested;
 }
 
 static void note_follower(int file)

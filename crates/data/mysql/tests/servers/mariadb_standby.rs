@@ -8,8 +8,8 @@ use nix::unistd::Pid;
 use quorate_engines::EngineError;
 use quorate_mysql::{
     FollowerSourceSettings, MysqlRole, RunningMysql, SemiSyncRole, SemiSyncStatus, admit_standby,
-    apply_rest, commit_once, follow, go_on_alone, listen_to_standby, reset_replication, server_id,
-    standby_state, standby_user, wait_for_standby,
+    apply_received, apply_rest, commit_once, follow, go_on_alone, listen_to_standby,
+    reset_replication, server_id, standby_state, standby_user, wait_for_standby,
 };
 
 use crate::bed::{READY, ServerFixture};
@@ -193,6 +193,19 @@ async fn a_standby_that_lags_far_behind_holds_nobody_up() {
     let late = wait_for_standby(&pair.writing, Duration::from_millis(500)).await;
     assert!(matches!(late, Err(EngineError::Timeout { .. })), "{late:?}");
     send(&pair.following, Signal::SIGCONT);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_stops_receiving_from_a_silent_primary_within_a_second() {
+    let pair = pair().await;
+    send(&pair.writing, Signal::SIGSTOP);
+    let since = Instant::now();
+    apply_received(&pair.following).await.unwrap();
+    let took = since.elapsed();
+    send(&pair.writing, Signal::SIGCONT);
+    let status = said(&pair.second.admin("SHOW STATUS LIKE 'Slave_running'"));
+    assert!(status.ends_with("OFF"), "{status}");
+    assert!(took < Duration::from_secs(1), "{took:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
