@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use quorate_base::NodeId;
@@ -12,6 +13,7 @@ use quorate_region::transport::RpcClient;
 
 use crate::page_device::PageIoError;
 use crate::protocol::{GroupIndex, Lsn, PageId, ProtectionGroupPageCounts, SegmentId};
+use crate::read_lanes::{self, LaneReadOutcome, ReadLanes};
 use crate::segment_layout::{SegmentNodeAddress, VolumeSegmentLayout};
 use crate::segment_rpc::{PageReadRequest, PageReadResponse, READ};
 
@@ -47,6 +49,7 @@ pub(crate) struct HedgedPageReader {
     own: NodeId,
     /// Copies that failed to answer a read, each with the time until which reads prefer other copies.
     avoided: Mutex<BTreeMap<(GroupIndex, u32), Instant>>,
+    lanes: ReadLanes,
 }
 
 impl HedgedPageReader {
@@ -61,6 +64,7 @@ impl HedgedPageReader {
             layout: RwLock::new(layout),
             own,
             avoided: Mutex::default(),
+            lanes: ReadLanes::default(),
         }
     }
 
@@ -81,8 +85,37 @@ impl HedgedPageReader {
     }
 
     /// Reads whole pages of one protection group. `can` selects the copies that may be read. `point` supplies the LSN, anew for
-    /// each attempt.
-    pub(crate) async fn pages(
+    /// each attempt. Blocks.
+    pub(crate) fn pages(
+        &self,
+        runtime: &Handle,
+        group: GroupIndex,
+        pages: &[PageId],
+        mut point: impl FnMut() -> Result<PageReadLsns, PageIoError>,
+        can: impl Fn(u32) -> bool,
+    ) -> Result<(Vec<Bytes>, Lsn), PageIoError> {
+        if pages.len() * self.page_bytes() <= read_lanes::BYTES_MAX {
+            let point = point()?;
+            if let Some((segment, place)) = self.in_order(group, &can).into_iter().next() {
+                let request = PageReadRequest {
+                    segment,
+                    pages: pages.to_vec(),
+                    at: point.need,
+                };
+                match self
+                    .lanes
+                    .read((&self.caller, runtime), &place, &request, HEDGE_AFTER)
+                {
+                    LaneReadOutcome::Pages(read) => return Ok((self.whole(read)?, point.at)),
+                    LaneReadOutcome::SegmentFailed => self.avoid(group, request.segment.copy),
+                    LaneReadOutcome::NoLane => {}
+                }
+            }
+        }
+        runtime.block_on(self.hedged_pages(group, pages, point, can))
+    }
+
+    async fn hedged_pages(
         &self,
         group: GroupIndex,
         pages: &[PageId],

@@ -15,6 +15,7 @@ mod page_device;
 mod page_listing;
 pub mod protocol;
 mod read_ahead;
+mod read_lanes;
 mod read_view;
 pub mod redo_backup;
 mod segment_layout;

@@ -3,7 +3,7 @@
 //! An engine that replays its log requests pages one by one, in no order, and sooner or later most of their neighbours. An RPC's
 //! overhead equals the cost of a few pages. Random reads of a volume larger than memory gain nothing, so prefetching spends
 //! **credit**, which cache misses and hits on prefetched pages earn. In the long run, at most one page is prefetched in vain for
-//! each miss.
+//! every four misses.
 //!
 //! Invariant: each chunk has at most one RPC in flight. A reader that misses another page of it waits, and checks the cache
 //! again.
@@ -19,10 +19,12 @@ use crate::protocol::{PageId, ProtectionGroupPageCounts};
 
 /// Pages in one read-ahead chunk. It matches the contiguous runs that growing files get.
 const CHUNK_PAGES: u64 = 64;
-/// The initial and maximum read-ahead budget, in pages.
-const CREDIT_MAX: u64 = 64 * CHUNK_PAGES;
+/// The credit that prefetching one page takes.
+const PAGE_COSTS: u64 = 4;
+/// The initial and maximum read-ahead credit.
+const CREDIT_MAX: u64 = 64 * CHUNK_PAGES * PAGE_COSTS;
 /// Read-ahead credit earned when a prefetched page is requested.
-const USED_EARNS: u64 = 2;
+const USED_EARNS: u64 = 2 * PAGE_COSTS;
 /// Read-ahead credit earned by a cache miss while credit is too low.
 const MISSED_EARNS: u64 = 1;
 
@@ -159,11 +161,11 @@ impl ReadAhead {
             }
             return ReadAheadMissAction::PollAgain;
         }
-        if state.credit < others {
+        if state.credit < others * PAGE_COSTS {
             state.earn(MISSED_EARNS);
             return ReadAheadMissAction::Alone;
         }
-        state.credit -= others;
+        state.credit -= others * PAGE_COSTS;
         state.under_way.insert(chunk);
         ReadAheadMissAction::Ahead(ReadAheadFetchGuard { of: self, chunk })
     }
@@ -181,8 +183,8 @@ impl ReadAhead {
 }
 
 impl ReadAheadState {
-    fn earn(&mut self, pages: u64) {
-        self.credit = (self.credit + pages).min(CREDIT_MAX);
+    fn earn(&mut self, credit: u64) {
+        self.credit = (self.credit + credit).min(CREDIT_MAX);
     }
 }
 
@@ -213,11 +215,11 @@ mod tests {
     }
 
     #[test]
-    fn random_reads_pay_for_a_page_each_at_most() {
+    fn random_reads_pay_for_a_quarter_of_a_page_each_at_most() {
         let ahead = ReadAhead::default();
         let misses = 100_000;
         let read = miss(&ahead, 0..misses, 0);
-        assert!(read <= misses * MISSED_EARNS + CREDIT_MAX, "{read}");
+        assert!(4 * read <= misses + CREDIT_MAX, "{read}");
     }
 
     #[test]
@@ -232,7 +234,7 @@ mod tests {
         let ahead = ReadAhead::default();
         miss(&ahead, 0..10_000, 0);
         let read = miss(&ahead, 0..1_000, CHUNK_PAGES / 2);
-        assert!(read > 900 * (CHUNK_PAGES - 1), "{read}");
+        assert!(read > 700 * (CHUNK_PAGES - 1), "{read}");
     }
 
     #[test]

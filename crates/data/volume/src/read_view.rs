@@ -279,8 +279,10 @@ impl VolumeReadView {
             return Ok(vec![zeros; pages.len()]);
         };
         let point = || Ok(PageReadLsns { at: self.at, need });
-        let read = self.reading.pages(group, pages, point, |_| true);
-        Ok(self.runtime.block_on(read)?.0)
+        Ok(self
+            .reading
+            .pages(&self.runtime, group, pages, point, |_| true)?
+            .0)
     }
 
     /// Reads pages as of the snapshot's LSN.

@@ -131,6 +131,7 @@ impl SegmentHost {
     pub(super) async fn read(
         self: Arc<Self>,
         from: PageReadRequest,
+        may_block: bool,
     ) -> Result<PageReadResponse, String> {
         let cell = match self.page_holder(&from.segment) {
             Ok(cell) => cell,
@@ -149,7 +150,9 @@ impl SegmentHost {
         let mut pages = Vec::with_capacity(from.pages.len());
         let mut rest = &from.pages[..];
         while !rest.is_empty() {
-            let (read, why) = self.read_some(&cell, rest.to_vec(), from.at).await;
+            let (read, why) = self
+                .read_some(&cell, rest.to_vec(), from.at, may_block)
+                .await;
             rest = &rest[read.len()..];
             pages.extend(read);
             match why {
@@ -171,10 +174,11 @@ impl SegmentHost {
         cell: &Arc<HostedSegment>,
         pages: Vec<PageId>,
         at: Lsn,
+        may_block: bool,
     ) -> (Vec<Bytes>, Option<SegmentStoreError>) {
         let store = self.store.clone();
         let segment = cell.id.clone();
-        let reading = tokio::task::spawn_blocking(move || {
+        let read = move || {
             let mut read = Vec::with_capacity(pages.len());
             for page in pages {
                 match store.read_page(&segment, page, at) {
@@ -183,7 +187,11 @@ impl SegmentHost {
                 }
             }
             (read, None)
-        });
+        };
+        if may_block {
+            return read();
+        }
+        let reading = tokio::task::spawn_blocking(read);
         reading.await.expect("reading does not panic")
     }
 }

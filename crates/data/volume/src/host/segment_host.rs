@@ -106,9 +106,12 @@ impl SegmentHost {
             host.clone().adopt(by)
         });
         let host = self.clone();
-        router.on(READ, move |_, from: PageReadRequest| {
-            host.clone().read(from)
-        });
+        router.on(
+            READ,
+            move |caller: AuthenticatedRpcCaller, from: PageReadRequest| {
+                host.clone().read(from, caller.is_on_lane())
+            },
+        );
         let host = self.clone();
         router.on(LIST, move |_, from: PageListRequest| {
             host.clone().list(from)

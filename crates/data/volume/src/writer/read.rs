@@ -70,8 +70,10 @@ impl WritableVolume {
             inner.core.reach_of(group, copy) >= inner.core.complete(group).tail
         };
         let pages: Vec<PageId> = wanted.iter().chain(ahead).copied().collect();
-        let reading = self.shared.reading.pages(group, &pages, point, can);
-        let (mut read, at) = self.block_on(reading)?;
+        let (mut read, at) = self
+            .shared
+            .reading
+            .pages(&self.runtime, group, &pages, point, can)?;
         let read_ahead = read.split_off(wanted.len());
         let mut inner = self.shared.lock();
         let read = wanted.iter().zip(read);

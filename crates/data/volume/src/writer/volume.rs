@@ -61,7 +61,7 @@ pub(super) struct SharedWriterState {
 /// A volume, open for writing. Dropping it ends all sending: what was not synced may be lost.
 pub struct WritableVolume {
     pub(super) shared: Arc<SharedWriterState>,
-    runtime: Handle,
+    pub(super) runtime: Handle,
     flusher: AbortHandle,
 }
 
@@ -332,12 +332,6 @@ fn warn_of_missing_copies(core: &WriterStateMachine, lsn: Lsn) {
 
 /// Largest volume, as Aurora's: 128 TiB.
 pub(crate) const VOLUME_BYTES_MAX: u64 = 128 << 40;
-
-impl WritableVolume {
-    pub(super) fn block_on<F: Future>(&self, future: F) -> F::Output {
-        self.runtime.block_on(future)
-    }
-}
 
 impl Drop for WritableVolume {
     fn drop(&mut self) {

@@ -1,20 +1,22 @@
-//! Commits on the fast path, and the fallback to the sender tasks.
+//! Commits and page reads on lanes, and the fallback to ordinary calls.
 
 use std::time::{Duration, Instant};
 
-use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError, WritableVolume};
+use quorate_volume::{
+    ConsistencyPointFlag, PageDevice, PageIoError, VolumeReadView, WritableVolume,
+};
 
 use crate::support::{TestRegion, blocking, bytes, put, starts_with};
 
-/// The number of file writes that the threads of fast-path connections have made in this process.
-fn writes_on_lanes() -> u64 {
+/// The sum of a counter of `/proc/PID/io` over the threads that serve lanes in this process.
+fn on_lanes(counter: &str) -> u64 {
     let of_thread = |thread: std::io::Result<std::fs::DirEntry>| {
         let folder = thread.ok()?.path();
         let read = |name| std::fs::read_to_string(folder.join(name)).ok();
         read("comm").filter(|name| name == "lane\n")?;
         read("io")?
             .lines()
-            .find_map(|line| line.strip_prefix("syscw: ")?.parse::<u64>().ok())
+            .find_map(|line| line.strip_prefix(counter)?.parse::<u64>().ok())
     };
     std::fs::read_dir("/proc/self/task")
         .unwrap()
@@ -26,7 +28,7 @@ async fn open_with_lanes(region: &TestRegion) -> WritableVolume {
     let volume = region.open(1).await.unwrap();
     blocking(move || {
         let begun = Instant::now();
-        while writes_on_lanes() < 200 {
+        while on_lanes("syscw: ") < 200 {
             assert!(
                 begun.elapsed() < Duration::from_secs(60),
                 "commits do not take lanes"
@@ -74,4 +76,36 @@ async fn an_old_writer_is_fenced_on_its_lanes() {
         assert!(starts_with(&second, 1, &[0; 4]));
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reads_take_lanes_and_outlive_the_nearest_zone() {
+    let mut region = TestRegion::start().await;
+    let volume = region.open(1).await.unwrap();
+    let pages = || (0..50_u64).map(|page| (page, [page.to_le_bytes(), [7; 8]].concat()));
+    let volume = blocking(move || {
+        pages().for_each(|(page, content)| put(&volume, page, &content));
+        volume
+    })
+    .await;
+    region.wait_for_all(volume.status().vdl).await;
+    region.coalesce().await;
+    let view = region.view(7).await.unwrap();
+    let has_all = move |view: &VolumeReadView| {
+        pages().all(|(page, content)| starts_with(view, page, &content))
+    };
+    let view = blocking(move || {
+        let (begun, before) = (Instant::now(), on_lanes("syscr: "));
+        while on_lanes("syscr: ") < before + 200 {
+            assert!(
+                begun.elapsed() < Duration::from_secs(60),
+                "reads do not take lanes"
+            );
+            assert!(has_all(&view));
+        }
+        view
+    })
+    .await;
+    region.kill('b');
+    blocking(move || assert!(has_all(&view))).await;
 }
