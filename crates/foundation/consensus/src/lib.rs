@@ -12,6 +12,7 @@
 // The large error type is openraft's own, which its traits require.
 #![allow(clippy::result_large_err)]
 
+mod former_leaders;
 mod host;
 mod lost_log;
 mod memory_state_machine;
@@ -22,6 +23,7 @@ mod single_group_rpc;
 mod single_group_types;
 mod single_group_voter;
 
+pub use former_leaders::FormerLeadershipEnd;
 pub use host::{
     CommandResultHandle, DurableStateMachine, GroupId, GroupProgress, HostedGroupHandle,
     InitialVoters, InjectedFaults, LogKeyspace, LogRows, LoggedCommand, MultiRaftHost,

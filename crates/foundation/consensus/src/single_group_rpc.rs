@@ -15,9 +15,11 @@ use openraft::raft::{
 use openraft::{OptionalSend, Snapshot};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::time::Instant;
 
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcError, RpcRouter};
 
+use crate::former_leaders::LeaderContacts;
 use crate::lost_log::detect_and_rejoin::VoterAdmission;
 use crate::restart_election_wait::RestartElectionVoteBarrier;
 use crate::single_group_types::{Raft, Types, Vote, VoterId, VoterNodeAddress};
@@ -32,6 +34,7 @@ const SNAPSHOT: &str = "raft.snapshot";
 /// The factory that gives openraft an RPC client for each peer of a Raft group.
 pub(crate) struct VoterClientFactory {
     pub(crate) caller: Arc<RpcClient>,
+    pub(crate) contacts: Arc<LeaderContacts>,
     pub(crate) first_election: Arc<RestartElectionVoteBarrier>,
 }
 
@@ -39,6 +42,7 @@ pub(crate) struct VoterClientFactory {
 pub(crate) struct VoterRpcClient {
     first_election: Arc<RestartElectionVoteBarrier>,
     caller: Arc<RpcClient>,
+    contacts: Arc<LeaderContacts>,
     id: VoterId,
     voter: VoterNodeAddress,
 }
@@ -50,6 +54,7 @@ impl RaftNetworkFactory<Types> for VoterClientFactory {
         VoterRpcClient {
             caller: self.caller.clone(),
             first_election: self.first_election.clone(),
+            contacts: self.contacts.clone(),
             id,
             voter: voter.clone(),
         }
@@ -99,6 +104,7 @@ impl RaftNetwork<Types> for VoterRpcClient {
         RPCError<VoterId, VoterNodeAddress, RaftError<VoterId>>,
     > {
         self.first_election.end();
+        self.contacts.note(rpc.vote.leader_id, Instant::now());
         self.ask(APPEND, &rpc, &option).await
     }
 
@@ -145,6 +151,7 @@ pub(crate) fn route(
     raft: &Raft,
     admission: &VoterAdmission,
     first_election: Arc<RestartElectionVoteBarrier>,
+    contacts: Arc<LeaderContacts>,
     router: &mut RpcRouter,
 ) {
     let group = raft.clone();
@@ -152,6 +159,7 @@ pub(crate) fn route(
     router.on(
         APPEND,
         move |_: AuthenticatedRpcCaller, rpc: AppendEntriesRequest<Types>| {
+            contacts.note(rpc.vote.leader_id, Instant::now());
             let (group, first_election) = (group.clone(), first_election.clone());
             let takes_part = part.takes_part();
             let append = async move {

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use quorate_cipher::Cipher;
 use quorate_region::transport::{RpcClient, RpcRouter};
 
+use crate::former_leaders::{self, FormerLeadershipEnd, LeaderContacts};
 use crate::lost_log::detect_and_rejoin::VoterAdmission;
 use crate::memory_state_machine::{InMemoryMachineAdapter, InMemoryStateMachine};
 use crate::restart_election_wait::RestartElectionVoteBarrier;
@@ -91,6 +92,8 @@ pub struct SingleGroupVoter {
     own: VoterId,
     admission: VoterAdmission,
     first_election: Arc<RestartElectionVoteBarrier>,
+    contacts: Arc<LeaderContacts>,
+    caller: Arc<RpcClient>,
 }
 
 impl SingleGroupVoter {
@@ -126,8 +129,10 @@ impl SingleGroupVoter {
             .map_err(|e| unavailable(&e))?;
         let is_new = store.is_empty().map_err(|e| unavailable(&e))?;
         let first_election = Arc::new(RestartElectionVoteBarrier::new(!is_new));
+        let contacts = Arc::new(LeaderContacts::new(tokio::time::Instant::now()));
         let network = VoterClientFactory {
-            caller,
+            caller: caller.clone(),
+            contacts: contacts.clone(),
             first_election: first_election.clone(),
         };
         let raft = Raft::new(own, Arc::new(config), network, store, applied)
@@ -142,6 +147,8 @@ impl SingleGroupVoter {
             own,
             admission,
             first_election,
+            contacts,
+            caller,
         })
     }
 
@@ -151,8 +158,10 @@ impl SingleGroupVoter {
             &self.raft,
             &self.admission,
             self.first_election.clone(),
+            self.contacts.clone(),
             router,
         );
+        former_leaders::route(&self.raft, self.contacts.clone(), router);
         self.admission.route(&self.raft, router);
     }
 
@@ -229,6 +238,11 @@ impl SingleGroupVoter {
             Ok(Err(e)) => Err(GroupError::Unavailable(e.to_string())),
             Err(_) => Err(GroupError::Unavailable(no_answer(timeout))),
         }
+    }
+
+    /// Asks a quorum until when the leaders before this one can have had theirs. None if that cannot be told.
+    pub async fn former_leadership_end(&self) -> Option<FormerLeadershipEnd> {
+        former_leaders::find_end(&self.raft, &self.contacts, &self.caller).await
     }
 
     /// Starts an election to replace a Raft leader that is known to be dead.

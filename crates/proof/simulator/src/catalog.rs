@@ -5,7 +5,7 @@ use quorate_base::Revision;
 use quorate_control::{CatalogKeyValueMap, NodeSessionTable, Txn, TxnOutcome};
 use tokio::time::Instant;
 
-use crate::database_record::{DatabaseCatalogRecord, ID, NODES, database};
+use crate::database_record::{DatabaseCatalogRecord, ID, NODES, database, node_id};
 use crate::node::{CatalogLeaderState, NodeClockTime};
 use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
@@ -21,6 +21,8 @@ pub(crate) struct SimulatedCatalog {
     /// Since when the leader has no quorum.
     failing_since: Option<u64>,
     last_index: u64,
+    /// When a leader last had a renewal confirmed by a quorum.
+    pub(crate) confirmed_at: u64,
 }
 
 impl Simulation {
@@ -43,16 +45,28 @@ impl Simulation {
     }
 
     pub(crate) fn elect(&mut self, node: usize) {
-        self.region.leader = Some(node);
+        let former = self.region.leader.replace(node);
         self.region.term += 1;
         self.region.failing_since = None;
         // A new Raft leader first appends a blank log entry.
         self.region.last_index += 1;
         self.region.store.advance(Revision(self.region.last_index));
         let at = self.instant(self.nodes[node].local(self.now));
+        let mut table = NodeSessionTable::new(self.lease, at);
+        if let Some(former) = former.filter(|former| *former != node) {
+            let until = if self.rules.forget_former_leases {
+                0
+            } else {
+                self.region.confirmed_at
+            };
+            table.shorten_grace(
+                node_id(former).zone(),
+                self.instant(self.nodes[node].local(until)),
+            );
+        }
         self.nodes[node].leading = Some(CatalogLeaderState {
             term: self.region.term,
-            table: NodeSessionTable::new(self.lease, at),
+            table,
             silent_since: [None; 3],
             busy_until: 0,
         });

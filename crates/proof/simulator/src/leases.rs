@@ -62,6 +62,7 @@ impl Simulation {
         leading
             .table
             .renew(node_id(node), at, EngineReportsByKey::new());
+        self.region.confirmed_at = self.now;
         if self.nodes[node].boot == boot {
             self.send(
                 to,

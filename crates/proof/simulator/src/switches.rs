@@ -25,6 +25,8 @@ pub struct SimulationSwitches {
     pub no_barrier: bool,
     /// Injected bug: engines are not killed when their node's lease expires.
     pub no_fence: bool,
+    /// Injected bug: a new catalog leader does not wait for the lease that its predecessor gave itself.
+    pub forget_former_leases: bool,
     /// Injected bug: a catalog write that declares the standby in sync is assumed to have failed if its outcome is unknown.
     pub forget_unknown_declaration: bool,
     /// Injected bug: a primary starts after only reading the catalog, without the write that fences its node's earlier incarnation.

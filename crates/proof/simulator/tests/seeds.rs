@@ -245,6 +245,17 @@ fn engines_that_outlive_their_lease_are_caught() {
 }
 
 #[test]
+fn a_new_leader_that_forgets_former_leases_is_caught() {
+    let rules = SimulationSwitches {
+        forget_former_leases: true,
+        ..SimulationSwitches::default()
+    };
+    let beside =
+        |breach: &InvariantViolation| matches!(breach, InvariantViolation::ServesBeside { .. });
+    caught("forget_former_leases", rules, beside);
+}
+
+#[test]
 fn a_declaration_that_comes_late_is_caught() {
     let rules = SimulationSwitches {
         forget_unknown_declaration: true,

@@ -1,14 +1,16 @@
 //! The catalog as services use it: typed records over any backend.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use quorate_base::Revision;
+use quorate_base::{NodeId, Revision};
 
 use crate::conflict_retry::retry;
 use crate::error::CatalogError;
 use crate::key_value_map::{CatalogKeyValueMap, TxnOutcome};
 use crate::local_catalog_copy::View;
 use crate::memory_backend::MemoryBackend;
+use crate::messages::{NodeSessionStatus, NodeSessions};
 use crate::record::{Record, StoredRecord, key_of};
 use crate::txn::Txn;
 
@@ -22,6 +24,11 @@ pub trait CatalogBackend: Send + Sync {
     fn read_barrier(&self) -> BoxedFuture<'_, Result<(), CatalogError>>;
     /// The local copy of the catalog. It may be stale, but holds only committed state.
     fn view(&self) -> &View;
+    /// The nodes' sessions, from the catalog's leader.
+    fn sessions(&self, _within: Duration) -> BoxedFuture<'_, Result<NodeSessions, CatalogError>> {
+        let why = String::from("this catalog has no leader");
+        Box::pin(std::future::ready(Err(CatalogError::Unavailable(why))))
+    }
 }
 
 /// A handle on one region's catalog. Cheap to clone.
@@ -35,6 +42,22 @@ impl Catalog {
     #[must_use]
     pub fn new(backend: Arc<dyn CatalogBackend>) -> Catalog {
         Catalog { backend }
+    }
+
+    /// Returns once the catalog's leader says that the node's session has ended. It asks again and again, so it is for a node that
+    /// is already suspected.
+    pub async fn session_ended(&self, node: &NodeId) {
+        const ASK_EVERY: Duration = Duration::from_millis(50);
+        const ASK_WITHIN: Duration = Duration::from_millis(600);
+        let has_ended = |session: &NodeSessionStatus| session.node == *node && !session.alive;
+        loop {
+            match self.backend.sessions(ASK_WITHIN).await {
+                Ok(all) if all.sessions.iter().any(has_ended) => return,
+                Ok(_) => {}
+                Err(error) => tracing::debug!(%error, "no leader has reported the sessions"),
+            }
+            tokio::time::sleep(ASK_EVERY).await;
+        }
     }
 
     /// A catalog in memory, for tests: every commit is seen at once.

@@ -3,7 +3,8 @@
 //! Invariants
 //! - A renewal counts from when it was received, and only after a quorum confirmed the leadership later than that: so no later
 //!   leader's term began before it.
-//! - A new leader counts every node as renewed at the start of its term.
+//! - A new leader counts every node as renewed at the start of its term. The zone of the former leader is the likely cause of
+//!   the election, so its nodes count from the last time at which any former leader can have renewed a lease.
 //! - A leader that was itself stopped for a while counts every node as renewed when it goes on.
 
 use std::collections::HashMap;
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use quorate_base::NodeId;
+use quorate_base::{NodeId, ZoneName};
 use quorate_consensus::ON_ITS_WAY;
 
 use crate::messages::{EngineReportsByKey, NodeSessionStatus, URGENT};
@@ -19,7 +20,7 @@ use crate::timing_config::LeaseConfig;
 
 /// A longer gap between two iterations of the leader's session loop counts as a pause of the leader's process, not as the nodes'
 /// silence.
-const OWN_PAUSE_MAX: Duration = Duration::from_millis(400);
+pub(crate) const OWN_PAUSE_MAX: Duration = Duration::from_millis(400);
 
 /// The nodes' sessions, as the catalog's leader tracks them during one Raft term.
 #[derive(Debug)]
@@ -27,6 +28,8 @@ pub struct NodeSessionTable {
     lease: LeaseConfig,
     grace_from: Instant,
     last_poll: Instant,
+    /// The former leader's zone, and the latest time at which a former leader can have renewed a lease.
+    former_zone: Option<(ZoneName, Instant)>,
     renewed: HashMap<NodeId, (Instant, EngineReportsByKey)>,
 }
 
@@ -38,8 +41,15 @@ impl NodeSessionTable {
             lease,
             grace_from: now,
             last_poll: now,
+            former_zone: None,
             renewed: HashMap::new(),
         }
+    }
+
+    /// Counts the sessions of `zone`'s nodes from `renewed_until` instead of from the term's start, until they renew. No former
+    /// leader may have granted a renewal that was sent after that time.
+    pub fn shorten_grace(&mut self, zone: ZoneName, renewed_until: Instant) {
+        self.former_zone = Some((zone, renewed_until.min(self.grace_from)));
     }
 
     /// Records a session renewal received at `at`. Returns whether it carries new information besides the node's liveness.
@@ -58,6 +68,7 @@ impl NodeSessionTable {
     pub fn poll(&mut self, now: Instant) {
         if now.saturating_duration_since(self.last_poll) > OWN_PAUSE_MAX {
             self.grace_from = now;
+            self.former_zone = None;
         }
         self.last_poll = now;
     }
@@ -106,11 +117,15 @@ impl NodeSessionTable {
     /// When a node's session expires if the node does not renew it again.
     #[must_use]
     pub fn ends_at(&self, node: &NodeId) -> Instant {
-        let counts_from = self
-            .renewed
-            .get(node)
-            .map_or(self.grace_from, |(at, _)| (*at).max(self.grace_from));
-        counts_from + self.lease.expiry()
+        let expiry = self.lease.expiry();
+        match (self.renewed.get(node), &self.former_zone) {
+            (Some((at, _)), _) => (*at).max(self.grace_from) + expiry,
+            // A node that runs needs some time to find the new leader.
+            (None, Some((zone, renewed_until))) if *zone == node.zone() => {
+                (*renewed_until + expiry).max(self.grace_from + 2 * self.lease.renew_every())
+            }
+            (None, _) => self.grace_from + expiry,
+        }
     }
 }
 
@@ -184,6 +199,28 @@ mod tests {
                 .session(&node(), start + Duration::from_millis(1_101), None)
                 .alive
         );
+    }
+
+    #[test]
+    fn the_former_leaders_zone_counts_from_its_last_quorum() {
+        let silent_from = Instant::now();
+        let at = |ms| silent_from + Duration::from_millis(ms);
+        let other: NodeId = "us-east-1b-1".parse().unwrap();
+        let elected_at = |ms| {
+            let mut table = table(at(ms));
+            table.shorten_grace(node().zone(), silent_from);
+            table
+        };
+        let mut table = elected_at(600);
+        assert_eq!(table.ends_at(&node()), at(1_100));
+        assert_eq!(table.ends_at(&other), at(1_700));
+        table.renew(node(), at(700), EngineReportsByKey::new());
+        assert_eq!(table.ends_at(&node()), at(1_800));
+
+        let mut late = elected_at(5_000);
+        assert_eq!(late.ends_at(&node()), at(5_332), "two renewals");
+        late.poll(at(6_000));
+        assert_eq!(late.ends_at(&node()), at(7_100), "the leader was stopped");
     }
 
     #[test]

@@ -107,6 +107,13 @@ impl CatalogBackend for RemoteCatalog {
         })
     }
 
+    fn sessions(&self, within: Duration) -> BoxedFuture<'_, Result<NodeSessions, CatalogError>> {
+        Box::pin(
+            self.leader
+                .ask(SESSIONS, &(), RpcRetrySafety::Harmless, within),
+        )
+    }
+
     fn view(&self) -> &View {
         &self.view
     }

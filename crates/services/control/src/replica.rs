@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use quorate_base::{NodeId, Revision};
@@ -25,7 +26,7 @@ use crate::messages::{
 };
 use crate::node_exit_detection::NodeExitTimes;
 use crate::node_record::NodeRecord;
-use crate::node_sessions::NodeSessionTable;
+use crate::node_sessions::{NodeSessionTable, OWN_PAUSE_MAX};
 use crate::state_machine::CatalogStateMachine;
 use crate::timing_config::{CATALOG_TIMEOUT, LeaseConfig, VOTER_TIMEOUT, WATCH_WAIT};
 use crate::txn::Txn;
@@ -265,22 +266,50 @@ impl CatalogReplica {
     /// Wakes the controllers when this voter becomes the leader, a node's session ends, or a node sends an urgent report. Runs
     /// until it is dropped.
     pub async fn monitor_sessions(self: Arc<Self>) {
-        /// The leader's polling interval for sessions. The session table would treat a longer interval as a pause of this
-        /// process.
+        /// A longer interval would count as a pause of this process.
         const POLL_EVERY: Duration = Duration::from_millis(200);
         let mut wakeup = self.view().subscribe();
+        let (mut polled_at, mut running_since) = (Instant::now(), Instant::now());
+        let mut led_term = None;
+        let mut shortening = JoinSet::new();
         loop {
+            if std::mem::replace(&mut polled_at, Instant::now()).elapsed() > OWN_PAUSE_MAX {
+                running_since = polled_at;
+            }
             let renewed = self.renewed.notified();
             let state = self.urgent_state();
-            let leads = state.is_some();
+            let term = state.as_ref().map(|state| state.term);
+            if std::mem::replace(&mut led_term, term) != term && term.is_some() {
+                shortening.spawn(self.clone().shorten_grace(running_since));
+            }
             self.urgent
                 .send_if_modified(|known| std::mem::replace(known, state) != *known);
             tokio::select! {
                 () = renewed => {}
-                () = tokio::time::sleep_until(self.next_expiry(POLL_EVERY)), if leads => {}
+                () = tokio::time::sleep_until(self.next_expiry(POLL_EVERY)) => {}
+                Some(_) = shortening.join_next() => {}
                 // A follower wakes on catalog changes, because a new term begins with a log entry.
-                _ = wakeup.changed(), if !leads => {}
+                _ = wakeup.changed(), if term.is_none() => {}
             }
+        }
+    }
+
+    /// Ends the sessions of the former leader's zone a lease after it fell silent, instead of a lease after the election. Time before
+    /// `running_since` does not count: a pause of this process may have been one of the whole machine.
+    async fn shorten_grace(self: Arc<Self>, running_since: Instant) {
+        let leadership = self.group.leadership();
+        let Some(former) = self.group.former_leadership_end().await else {
+            return;
+        };
+        let mut voters = self.leader.voters().iter();
+        if let Some(voter) = voters.find(|voter| voter.id() == former.leader)
+            && voter.node != self.own
+            && self.group.leadership() == leadership
+        {
+            let renewed_until = former.confirmed_until.max(running_since);
+            self.with_table(&leadership, |table| {
+                table.shorten_grace(voter.node.zone(), renewed_until)
+            });
         }
     }
 
@@ -465,6 +494,19 @@ impl CatalogBackend for CatalogReplica {
                 }
             };
             reach(self.view(), revision).await
+        })
+    }
+
+    fn sessions(&self, within: Duration) -> BoxedFuture<'_, Result<NodeSessions, CatalogError>> {
+        Box::pin(async move {
+            match self.sessions_here().await {
+                LeaderReply::Answer(sessions) => return Ok(sessions),
+                LeaderReply::Elsewhere(to) => self.leader.hint(to.as_ref()),
+                LeaderReply::NoQuorum(why) => return Err(CatalogError::Unavailable(why)),
+            }
+            self.leader
+                .ask(SESSIONS, &(), RpcRetrySafety::Harmless, within)
+                .await
         })
     }
 

@@ -18,6 +18,7 @@ use quorate_region::{
 };
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct TestNoteRecord {
@@ -39,6 +40,19 @@ fn note(text: &str) -> TestNoteRecord {
     }
 }
 
+fn node_record() -> NodeRecord {
+    NodeRecord {
+        reads_sealed: true,
+        volume_format: 0,
+        separates_replication: true,
+        refuses_encrypted: false,
+        address: "127.0.0.1:1".parse().unwrap(),
+        voter: false,
+        started_at: quorate_base::UnixMillis::now(),
+        version: String::from("test"),
+    }
+}
+
 struct RunningTestVoter {
     replica: Arc<CatalogReplica>,
     server: JoinHandle<()>,
@@ -50,6 +64,7 @@ struct CatalogTestCluster {
     ca: CertificateAuthority,
     map: InitialRegionLayout,
     timing: RaftVoterConfig,
+    lease: LeaseConfig,
     running: Vec<Option<RunningTestVoter>>,
 }
 
@@ -59,6 +74,14 @@ impl CatalogTestCluster {
     }
 
     async fn start_with(timing: RaftVoterConfig) -> CatalogTestCluster {
+        let lease = LeaseConfig {
+            lease_ms: 1_000,
+            margin_ms: 100,
+        };
+        CatalogTestCluster::start_with_lease(timing, lease).await
+    }
+
+    async fn start_with_lease(timing: RaftVoterConfig, lease: LeaseConfig) -> CatalogTestCluster {
         let region: RegionName = "us-east-1".parse().unwrap();
         let nodes = ['a', 'b', 'c'].map(|letter| {
             let address = quorate_base::reserve_loopback_port().unwrap();
@@ -79,6 +102,7 @@ impl CatalogTestCluster {
             ca,
             map,
             timing,
+            lease,
             running: vec![None, None, None],
         };
         for at in 0..3 {
@@ -102,10 +126,7 @@ impl CatalogTestCluster {
         let identity = ProcessTlsIdentity::for_node(&self.ca, &self.map, &own.node).unwrap();
         let caller = Arc::new(RpcClient::new(&identity).unwrap());
         let folder = self.folder.path().join(own.node.as_str());
-        let lease = LeaseConfig {
-            lease_ms: 1_000,
-            margin_ms: 100,
-        };
+        let lease = self.lease;
         let timing = self.timing.clone();
         let voters = self.voters();
         let open = || {
@@ -402,16 +423,7 @@ async fn without_a_quorum_nothing_is_committed_and_nothing_is_read() {
 async fn a_node_that_falls_silent_loses_its_session() {
     let world = CatalogTestCluster::start().await;
     let node: NodeId = world.map.region.zone('b').node(2);
-    let record = NodeRecord {
-        reads_sealed: true,
-        volume_format: 0,
-        separates_replication: true,
-        refuses_encrypted: false,
-        address: "127.0.0.1:1".parse().unwrap(),
-        voter: false,
-        started_at: quorate_base::UnixMillis::now(),
-        version: String::from("test"),
-    };
+    let record = node_record();
     commit(
         &world.catalog(0),
         &Txn::new().insert(node.as_str(), &record),
@@ -455,6 +467,65 @@ async fn a_node_that_falls_silent_loses_its_session() {
     assert!(
         seen_alive_after_end,
         "the node's lease ends before the leader says so"
+    );
+}
+
+/// Notes in `longest` the longest time for which this process did not run.
+async fn measure_pauses(longest: &mut Duration) {
+    loop {
+        let began = Instant::now();
+        tokio::time::sleep(Duration::from_millis(10)).await;
+        *longest = began.elapsed().max(*longest);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
+async fn a_silent_leaders_lease_runs_out_during_the_election() {
+    let lease = LeaseConfig {
+        lease_ms: 3_000,
+        margin_ms: 300,
+    };
+    let timing = RaftVoterConfig {
+        election_ms_min: 1_000,
+        election_ms_max: 1_400,
+        ..RaftVoterConfig::default()
+    };
+    let mut world = CatalogTestCluster::start_with_lease(timing, lease).await;
+    for running in world.running.iter().flatten() {
+        tokio::spawn(running.replica.clone().monitor_sessions());
+    }
+    commit(&world.catalog(0), &Txn::new().insert("x", &note("formed")))
+        .await
+        .unwrap();
+    let former = world.leader().await;
+    let node = world.voters().swap_remove(former).node;
+    let catalog = world.catalog(former);
+    catalog
+        .commit(Txn::new().insert(node.as_str(), &node_record()))
+        .await
+        .unwrap();
+    let last_renewal = Instant::now();
+    catalog.current_view().await.unwrap();
+    let replaced = async {
+        world.stop_voter(former).await;
+        let next = world.leader().await;
+        let elected = Instant::now();
+        world.catalog(next).session_ended(&node).await;
+        elected.elapsed()
+    };
+    let mut pause = Duration::ZERO;
+    let after_election = tokio::select! {
+        waited = replaced => waited,
+        () = measure_pauses(&mut pause) => unreachable!(),
+    };
+    assert!(last_renewal.elapsed() > lease.expiry());
+    if pause > Duration::from_millis(200) {
+        return eprintln!("left out: after a pause of its own, a leader waits a whole lease");
+    }
+    assert!(
+        after_election < Duration::from_millis(2_500),
+        "{after_election:?}"
     );
 }
 

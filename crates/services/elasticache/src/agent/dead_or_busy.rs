@@ -92,10 +92,21 @@ impl SharedAgentContext {
             return Ok(true);
         }
         let address = known.record.address;
-        let (is_there, is_withdrawn) = tokio::join!(
-            answers(caller, node, address, wait),
-            caller.call(node, address, IS_WITHDRAWN, &(), wait)
-        );
+        let probe = async {
+            tokio::join!(
+                answers(caller, node, address, wait),
+                caller.call(node, address, IS_WITHDRAWN, &(), wait)
+            )
+        };
+        // The node's lease has been running out since it fell silent, which was before this probe began.
+        let lease_ended = async {
+            tokio::time::sleep(SUSPECT_WAIT).await;
+            self.catalog.session_ended(node).await;
+        };
+        let (is_there, is_withdrawn) = tokio::select! {
+            answered = probe => answered,
+            () = lease_ended => return Ok(false),
+        };
         // A host of an earlier release does not know the RPC that asks whether it has declared itself unhealthy. It counts as
         // healthy.
         Ok(is_there && !matches!(is_withdrawn, Ok(true)))
