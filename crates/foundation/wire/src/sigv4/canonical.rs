@@ -5,6 +5,9 @@ use http::HeaderMap;
 use crate::error::ApiRequestRejection;
 use crate::sigv4::errors;
 
+/// The canonical form of most requests fits into this many bytes.
+const USUAL_REQUEST_BYTES: usize = 512;
+
 /// Decoded names and values of a query string, in the order in which they came.
 pub(crate) type DecodedQueryString = Vec<(Vec<u8>, Vec<u8>)>;
 
@@ -118,7 +121,7 @@ pub(crate) fn canonical_query(query: &DecodedQueryString) -> String {
 /// `name:value` lines of the signed headers: values trimmed, runs of white space folded to one
 /// space, repeated headers joined by commas. A signed header that is absent has an empty value.
 pub(crate) fn canonical_headers(names: &[String], headers: &HeaderMap) -> Vec<u8> {
-    let mut out = Vec::new();
+    let mut out = Vec::with_capacity(USUAL_REQUEST_BYTES);
     for name in names {
         out.extend_from_slice(name.as_bytes());
         out.push(b':');
@@ -152,7 +155,11 @@ pub(crate) fn canonical_request(
     body_hash: &str,
 ) -> Vec<u8> {
     let query = canonical_query(query);
-    let mut out = format!("{method}\n{path}\n{query}\n").into_bytes();
+    let mut out = Vec::with_capacity(USUAL_REQUEST_BYTES);
+    for line in [method, path, &query] {
+        out.extend_from_slice(line.as_bytes());
+        out.push(b'\n');
+    }
     out.extend(canonical_headers(signed_headers, headers));
     out.push(b'\n');
     out.extend_from_slice(signed_headers.join(";").as_bytes());

@@ -12,7 +12,7 @@ const TERMINATOR: &str = "aws4_request";
 const PRESIGNED_SECONDS_MAX: i64 = 7 * 24 * 3600;
 
 /// The credential scope with the key that it scopes: `KEY/DATE/REGION/SERVICE/aws4_request`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct CredentialScope {
     /// The access key id.
     pub access_key: String,
@@ -55,7 +55,7 @@ impl CredentialScope {
             service,
             ..
         } = self;
-        format!("{day}/{region}/{service}/{TERMINATOR}")
+        [day, region, service, TERMINATOR].join("/")
     }
 
     fn read(text: &str) -> Result<CredentialScope, ApiRequestRejection> {

@@ -1,6 +1,7 @@
 //! AWS's errors for a missing or invalid SigV4 signature. Each function builds one, with its code, HTTP status and message.
 
 use http::StatusCode;
+use jiff::tz::Offset;
 
 use crate::error::ApiRequestRejection;
 
@@ -40,11 +41,8 @@ impl SignatureTimestamp {
             small(13..15)?,
             0,
         );
-        let zoned = civil
-            .ok()?
-            .to_zoned_datetime(jiff::tz::TimeZone::UTC)
-            .ok()?;
-        Some(SignatureTimestamp(zoned.timestamp().as_second()))
+        let timestamp = Offset::UTC.to_timestamp(civil.ok()?).ok()?;
+        Some(SignatureTimestamp(timestamp.as_second()))
     }
 
     /// Reads the value of a `Date` header: the basic form, or that of HTTP.
@@ -59,10 +57,29 @@ impl SignatureTimestamp {
     /// The basic form of ISO 8601.
     #[must_use]
     pub fn to_basic(self) -> String {
-        jiff::Timestamp::from_second(self.0).map_or_else(
-            |_| String::from("19700101T000000Z"),
-            |t| t.strftime("%Y%m%dT%H%M%SZ").to_string(),
-        )
+        // Each request needs this text twice, and `strftime` takes thousands of instructions.
+        let at = Offset::UTC.to_datetime(jiff::Timestamp::from_second(self.0).unwrap_or_default());
+        let mut text = String::with_capacity(16);
+        let mut push = |pairs: &[i16], then: char| {
+            for digit in pairs.iter().flat_map(|pair| [pair / 10, pair % 10]) {
+                text.push(char::from(b'0' + digit.unsigned_abs().to_le_bytes()[0]));
+            }
+            text.push(then);
+        };
+        push(
+            &[
+                at.year() / 100,
+                at.year() % 100,
+                at.month().into(),
+                at.day().into(),
+            ],
+            'T',
+        );
+        push(
+            &[at.hour().into(), at.minute().into(), at.second().into()],
+            'Z',
+        );
+        text
     }
 
     /// `YYYYMMDD`, the date of a credential scope.

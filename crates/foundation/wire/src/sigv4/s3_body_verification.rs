@@ -9,7 +9,7 @@ use subtle::ConstantTimeEq;
 
 use crate::error::ApiRequestRejection;
 use crate::sigv4::errors;
-use crate::sigv4::signing_key::hmac;
+use crate::sigv4::signing_key::SigningKey;
 
 /// The header that says how a body is signed.
 pub const CONTENT_SHA256: &str = "x-amz-content-sha256";
@@ -41,7 +41,7 @@ struct ChunkedBodyDecoder {
 
 /// The state for verifying a chunked upload, in which each chunk's signature covers the previous signature.
 pub(crate) struct ChunkSignatures {
-    pub(crate) key: [u8; 32],
+    pub(crate) key: SigningKey,
     pub(crate) prefix: String,
     pub(crate) previous: String,
 }
@@ -173,7 +173,7 @@ impl ChunkSignatures {
     fn next(&mut self, content: &[u8]) -> &str {
         let [empty, own] = [&[][..], content].map(|bytes| hex::encode(Sha256::digest(bytes)));
         let to_sign = format!("{}\n{}\n{empty}\n{own}", self.prefix, self.previous);
-        self.previous = hex::encode(hmac(&self.key, to_sign.as_bytes()));
+        self.previous = self.key.sign(to_sign.as_bytes()).as_str().to_owned();
         &self.previous
     }
 }

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::Mutex;
 
+use ring::digest::{SHA256, digest};
 use ring::hmac::{HMAC_SHA256, Key, sign};
 
 use crate::sigv4::claimed_signature::CredentialScope;
@@ -29,8 +30,37 @@ impl fmt::Debug for SecretAccessKey {
     }
 }
 
+/// A derived signing key, with the two blocks that begin each of its HMACs already hashed.
+#[derive(Clone)]
+pub(crate) struct SigningKey(Key);
+
+impl SigningKey {
+    pub(crate) fn sign(&self, message: &[u8]) -> HexDigest {
+        HexDigest::new(sign(&self.0, message).as_ref())
+    }
+}
+
+/// A SHA-256 hash or HMAC in lower-case hexadecimal.
+pub(crate) struct HexDigest([u8; 64]);
+
+impl HexDigest {
+    pub(crate) fn of(message: &[u8]) -> HexDigest {
+        HexDigest::new(digest(&SHA256, message).as_ref())
+    }
+
+    fn new(digest: &[u8]) -> HexDigest {
+        let mut text = [0; 64];
+        hex::encode_to_slice(digest, &mut text).expect("SHA-256 has 32 bytes");
+        HexDigest(text)
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        str::from_utf8(&self.0).expect("digits are ASCII")
+    }
+}
+
 /// HMAC-SHA-256 of one message.
-pub(crate) fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
+fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
     let tag = sign(&Key::new(HMAC_SHA256, key), message);
     tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
@@ -39,29 +69,28 @@ pub(crate) fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
 /// with a new secret misses the cache.
 #[derive(Default)]
 pub(crate) struct SigningKeyCache {
-    kept: Mutex<HashMap<String, (SecretAccessKey, [u8; 32])>>,
+    kept: Mutex<HashMap<CredentialScope, (SecretAccessKey, SigningKey)>>,
 }
 
 impl SigningKeyCache {
     /// Derives the SigV4 signing key of a credential scope from the secret key, or returns the cached one.
-    pub(crate) fn derive(&self, scope: &CredentialScope, secret: &SecretAccessKey) -> [u8; 32] {
-        let id = format!("{}/{}", scope.access_key, scope.to_text());
+    pub(crate) fn derive(&self, scope: &CredentialScope, secret: &SecretAccessKey) -> SigningKey {
         let mut kept = self.kept.lock().expect("no holder of the lock panics");
-        if let Some((from, key)) = kept.get(&id)
+        if let Some((from, key)) = kept.get(scope)
             && from == secret
         {
-            return *key;
+            return key.clone();
         }
         let mut key = hmac(format!("AWS4{}", secret.0).as_bytes(), scope.day.as_bytes());
         for part in [&scope.region, &scope.service] {
             key = hmac(&key, part.as_bytes());
         }
-        key = hmac(&key, b"aws4_request");
+        let key = SigningKey(Key::new(HMAC_SHA256, &hmac(&key, b"aws4_request")));
         if kept.len() >= KEYS_MAX {
             // Clearing the whole cache is cheap: signing keys are valid for one day, so most entries are obsolete.
             kept.clear();
         }
-        kept.insert(id, (secret.clone(), key));
+        kept.insert(scope.clone(), (secret.clone(), key.clone()));
         key
     }
 }

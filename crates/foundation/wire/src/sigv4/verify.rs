@@ -3,7 +3,6 @@
 use http::header::HOST;
 use http::{HeaderMap, Method};
 use quorate_base::UnixMillis;
-use ring::digest::{SHA256, digest};
 use subtle::ConstantTimeEq;
 
 use crate::error::ApiRequestRejection;
@@ -13,7 +12,7 @@ use crate::sigv4::errors::{self, SKEW_SECONDS_MAX, SignatureTimestamp};
 use crate::sigv4::s3_body_verification::{
     CONTENT_SHA256, ChunkSignatures, PayloadVerifier, UNSIGNED_PAYLOAD,
 };
-use crate::sigv4::signing_key::{SecretAccessKey, SigningKeyCache, hmac};
+use crate::sigv4::signing_key::{HexDigest, SecretAccessKey, SigningKeyCache};
 
 /// A request as it came over the wire.
 #[derive(Debug, Clone, Copy)]
@@ -136,14 +135,15 @@ impl SignatureVerifier {
             request.headers,
             body_hash,
         );
-        let to_sign = format!(
-            "{ALGORITHM}\n{}\n{}\n{}",
-            presented.signed_at.to_basic(),
-            presented.scope.to_text(),
-            hex::encode(digest(&SHA256, canonical.as_ref())),
-        );
+        let to_sign = [
+            ALGORITHM,
+            &presented.signed_at.to_basic(),
+            &presented.scope.to_text(),
+            HexDigest::of(&canonical).as_str(),
+        ]
+        .join("\n");
         let key = self.keys.derive(&presented.scope, secret);
-        Ok(hex::encode(hmac(&key, to_sign.as_bytes())))
+        Ok(key.sign(to_sign.as_bytes()).as_str().to_owned())
     }
 }
 
@@ -168,8 +168,8 @@ pub fn sign(
         presigned_seconds: None,
         signature: String::new(),
     };
-    let body_hash =
-        claimed_hash(request, scope).unwrap_or_else(|| hex::encode(digest(&SHA256, request.body)));
+    let body_hash = claimed_hash(request, scope)
+        .unwrap_or_else(|| HexDigest::of(request.body).as_str().to_owned());
     let signature =
         SignatureVerifier::default().compute(request, &presented, &body_hash, secret)?;
     Ok(format!(
@@ -235,7 +235,7 @@ fn check_unsigned_headers(
 /// The hash of the received body. If the client's `x-amz-content-sha256` is a hash, it must match. `UNSIGNED-PAYLOAD` is only for
 /// S3: other services require a signed body, so such a signature fails.
 fn check_body_hash(request: &SignedRequest<'_>) -> Result<String, ApiRequestRejection> {
-    let computed = hex::encode(digest(&SHA256, request.body));
+    let computed = HexDigest::of(request.body).as_str().to_owned();
     let Some(claimed) = request.headers.get(CONTENT_SHA256) else {
         return Ok(computed);
     };
