@@ -6,6 +6,7 @@ import pytest
 
 from harness.access import User, allow, denied
 from harness.aws import client, error_of
+from harness.dynamodb import make_table
 from harness.multi_host import ZONES, MultiHost
 from harness.region import BINARY, previous_release
 from harness.soak_load import Load
@@ -13,6 +14,8 @@ from harness.soak_load import Load
 pytestmark = pytest.mark.rotates("needs the last release built")
 
 WHOLE_S = 240
+KEY = {"pk": {"S": "one"}}
+ITEM = KEY | {"nested": {"M": {"list": {"L": [{"N": "1.5"}, {"B": b"\0"}]}}}}
 needs_previous = pytest.mark.needs("previous")
 
 
@@ -48,6 +51,8 @@ def test_hosts_are_changed_one_after_another_and_nothing_is_lost(hosts, older, o
     hosts.run("keys", "create")
     load = Load(hosts)
     load.make()
+    make_table(load.items, "read")
+    load.items.put_item(TableName="read", Item=ITEM)
 
     hosts.binary = BINARY
     hosts.run("wait", "--timeout", WHOLE_S, within=WHOLE_S + 30)
@@ -58,6 +63,9 @@ def test_hosts_are_changed_one_after_another_and_nothing_is_lost(hosts, older, o
             hosts.stop_process(name)
             (hosts.start_node if name in ZONES else hosts.start_gateway)(name)
             hosts.run("wait", "--timeout", WHOLE_S, within=WHOLE_S + 30)
+            # The releases' gateways and nodes send items to each other in different forms.
+            assert load.items.get_item(TableName="read", Key=KEY, ConsistentRead=True)["Item"] == ITEM
+            assert load.items.scan(TableName="read", ConsistentRead=True)["Items"] == [ITEM]
         load.wait_writes()
     finally:
         acknowledged = load.end()

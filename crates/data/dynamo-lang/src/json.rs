@@ -8,12 +8,15 @@ mod read;
 mod sets;
 #[cfg(test)]
 mod tests;
+mod transcode;
 mod write;
 
 use serde::de;
 
 use crate::error::ValidationError;
 use crate::value::{AttributeValue, Item};
+
+pub use transcode::write_encoded_item;
 
 /// Levels that a value may have: a scalar has one, each list or map around it adds one.
 pub const NESTING_MAX: usize = 32;

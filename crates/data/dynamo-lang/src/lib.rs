@@ -3,6 +3,7 @@
 //! Owns what a value is, how values compare, how large they are, and what an expression means. Pure: must not know of
 //! storage, of the network, or of a clock.
 
+mod encoded_item;
 mod error;
 mod expression;
 pub mod json;
@@ -15,6 +16,7 @@ mod path;
 mod size;
 mod value;
 
+pub use encoded_item::{EncodedItem, ItemDecodeError};
 pub use error::ValidationError;
 pub use expression::{
     Condition, ConditionParameterKind, EXPRESSION_BYTES_MAX, KeyCondition, ParsedUpdate,

@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 
-use quorate_dynamo_lang::Item;
+use quorate_dynamo_lang::{EncodedItem, Item, Projection};
 use quorate_journal::encrypted::{EncryptedDatabase, EncryptedKeyspace};
 use serde::{Deserialize, Serialize};
 
@@ -150,7 +150,7 @@ pub struct PartitionSizeStats {
 #[derive(Debug, Clone, PartialEq)]
 pub struct ItemReadResult {
     /// The item that was read; none if the key has no item.
-    pub item: Option<Item>,
+    pub item: Option<EncodedItem>,
     /// The item's version; 0 if there is no item. The upper 48 bits are the writer's clock in milliseconds.
     pub version: u64,
     /// The item's size by DynamoDB's rules.
@@ -300,14 +300,19 @@ impl Partition {
     /// # Errors
     /// When the key does not match the schema, belongs to another partition, or the store failed.
     pub fn get(&self, key: &Item) -> Result<Option<Item>, ReadError> {
-        Ok(self.read(key)?.item)
+        let item = self.read(key, None)?.item;
+        Ok(item.map(|item| self.inner.decode(&item)).transpose()?)
     }
 
-    /// The item of a key, its version, and whether a transaction holds it: all from one snapshot.
+    /// The item of a key or its projection, its version, and whether a transaction holds it: all from one snapshot.
     ///
     /// # Errors
     /// As `get`.
-    pub fn read(&self, key: &Item) -> Result<ItemReadResult, ReadError> {
+    pub fn read(
+        &self,
+        key: &Item,
+        projection: Option<&Projection>,
+    ) -> Result<ItemReadResult, ReadError> {
         let inner = &self.inner;
         let state = inner.serving()?;
         state.spec().schema.check_key(key)?;
@@ -319,11 +324,14 @@ impl Partition {
         let locked = db_snapshot.get(rows, key_layout::row(table, TableRowKind::Locks, &key.0));
         let record = inner.found(stored)?;
         let record =
-            record.map(|bytes| inner.poison_on_error(value_encoding::decode_record(&bytes)));
+            record.map(|bytes| inner.poison_on_error(value_encoding::split_record(&bytes)));
         let locked = inner.found(locked)?;
         let locked =
             locked.map(|bytes| inner.poison_on_error(value_encoding::decode(&bytes, "lock")));
-        let record = record.transpose()?;
+        let mut record = record.transpose()?;
+        if let (Some(record), Some(projection)) = (&mut record, projection) {
+            record.item = EncodedItem::from(&projection.project(&inner.decode(&record.item)?));
+        }
         let locked = locked.transpose()?;
         Ok(ItemReadResult {
             version: record.as_ref().map_or(0, |r| r.version),
@@ -399,6 +407,11 @@ impl PartitionInner {
             tracing::error!(partition = self.id.0, %error, "the partition stops");
             self.poisoned.store(true, Ordering::Release);
         })
+    }
+
+    /// Decodes a stored item. An error stops the partition for good.
+    pub(crate) fn decode(&self, item: &EncodedItem) -> Result<Item, StoreError> {
+        self.poison_on_error(item.decode().map_err(|_| StoreError::Damaged("item")))
     }
 
     /// Passes on the result of a lookup in the key-value database. An error stops the partition for good.

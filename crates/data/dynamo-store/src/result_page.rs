@@ -3,7 +3,10 @@
 use std::ops::Range;
 
 use fjall::Slice;
-use quorate_dynamo_lang::{Condition, Item, KeySchema, Projection, ValidationError, key_codec};
+use quorate_dynamo_lang::{
+    Condition, EncodedItem, Item, ItemDecodeError, KeySchema, Projection, ValidationError,
+    key_codec,
+};
 use quorate_journal::encrypted::{DatabaseReadSnapshot, EncryptedRow};
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +15,7 @@ use crate::error::{ReadError, StoreError};
 use crate::key_layout::{self, TableRowKind};
 use crate::partition::{PartitionInner, VisiblePartitionState};
 use crate::partition_spec::{PartitionOwnerKind, PartitionSpec};
-use crate::value_encoding::{self, StoredItem};
+use crate::value_encoding;
 
 /// Bytes of a read unit.
 const UNIT_BYTES: u64 = 4_096;
@@ -46,10 +49,10 @@ pub struct PageReadOptions {
 }
 
 /// One page of the results of a DynamoDB query or scan.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct ResultPage {
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ResultPage<I = EncodedItem> {
     /// The page's items; empty if the request asks only for the count.
-    pub items: Vec<Item>,
+    pub items: Vec<I>,
     /// The number of rows that passed the filter.
     pub count: u32,
     /// The number of rows read, before the filter.
@@ -60,6 +63,50 @@ pub struct ResultPage {
     pub fetched_units: u64,
     /// The key of the last row that was read or skipped as a tombstone, at which the next page resumes; none at the end.
     pub last: Option<Item>,
+}
+
+impl Default for ResultPage {
+    fn default() -> ResultPage {
+        ResultPage {
+            items: Vec::new(),
+            count: 0,
+            scanned_count: 0,
+            bytes: 0,
+            fetched_units: 0,
+            last: None,
+        }
+    }
+}
+
+impl ResultPage {
+    /// The same page with its items decoded.
+    ///
+    /// # Errors
+    /// When an item's bytes are not an item.
+    pub fn decode(self) -> Result<ResultPage<Item>, ItemDecodeError> {
+        let items: Result<_, _> = self.items.iter().map(EncodedItem::decode).collect();
+        Ok(self.with_items(items?))
+    }
+}
+
+impl From<ResultPage<Item>> for ResultPage {
+    fn from(page: ResultPage<Item>) -> ResultPage {
+        let items = page.items.iter().map(EncodedItem::from).collect();
+        page.with_items(items)
+    }
+}
+
+impl<I> ResultPage<I> {
+    fn with_items<J>(self, items: Vec<J>) -> ResultPage<J> {
+        ResultPage {
+            items,
+            count: self.count,
+            scanned_count: self.scanned_count,
+            bytes: self.bytes,
+            fetched_units: self.fetched_units,
+            last: self.last,
+        }
+    }
 }
 
 /// The section of the keyspace that holds the table's or the LSI's rows.
@@ -219,10 +266,10 @@ impl ResultPageReader<'_> {
             let (key, value) = self.inner.poison_on_error(row)?;
             let record = self
                 .inner
-                .poison_on_error(value_encoding::decode_record(&value))?;
+                .poison_on_error(value_encoding::split_record(&value))?;
             page.bytes += u64::from(record.bytes);
             page.scanned_count += 1;
-            self.take(record, page)?;
+            self.take(record.item, page)?;
             // As AWS does, the row that fills the page is still part of it.
             if page.bytes >= bytes_max || self.wanted.limit == Some(page.scanned_count) {
                 page.last = Some(self.key_of(&key)?);
@@ -232,27 +279,30 @@ impl ResultPageReader<'_> {
         Ok(())
     }
 
-    fn take(&self, record: StoredItem, page: &mut ResultPage) -> Result<(), StoreError> {
-        let mut item = record.item;
-        if self.wanted.whole_items && self.index != ReadIndexSelector::Table {
-            item = self.whole(&item, page)?;
+    fn take(&self, mut item: EncodedItem, page: &mut ResultPage) -> Result<(), StoreError> {
+        let wanted = self.wanted;
+        if wanted.whole_items && self.index != ReadIndexSelector::Table {
+            item = self.whole(&self.inner.decode(&item)?, page)?;
         }
-        if let Some(filter) = &self.wanted.filter
-            && !filter.eval(Some(&item))
-        {
-            return Ok(());
+        if wanted.filter.is_some() || wanted.projection.is_some() {
+            let decoded = self.inner.decode(&item)?;
+            if let Some(filter) = &wanted.filter
+                && !filter.eval(Some(&decoded))
+            {
+                return Ok(());
+            }
+            if let Some(projection) = &wanted.projection {
+                item = EncodedItem::from(&projection.project(&decoded));
+            }
         }
         page.count += 1;
-        if !self.wanted.count_only {
-            page.items.push(match &self.wanted.projection {
-                Some(projection) => projection.project(&item),
-                None => item,
-            });
+        if !wanted.count_only {
+            page.items.push(item);
         }
         Ok(())
     }
 
-    fn whole(&self, row: &Item, page: &mut ResultPage) -> Result<Item, StoreError> {
+    fn whole(&self, row: &Item, page: &mut ResultPage) -> Result<EncodedItem, StoreError> {
         let spec = self.state.spec();
         let key = spec.item_key(row);
         let key = self
@@ -267,7 +317,7 @@ impl ResultPageReader<'_> {
             .poison_on_error(found.ok_or(StoreError::Damaged("index row")))?;
         let record = self
             .inner
-            .poison_on_error(value_encoding::decode_record(&found))?;
+            .poison_on_error(value_encoding::split_record(&found))?;
         page.fetched_units += u64::from(record.bytes).div_ceil(UNIT_BYTES);
         Ok(record.item)
     }

@@ -1,6 +1,6 @@
 //! The encoding of a DynamoDB partition's stored values: a format byte, then the value serialized with postcard.
 
-use quorate_dynamo_lang::Item;
+use quorate_dynamo_lang::{EncodedItem, Item};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -11,13 +11,13 @@ const FORMAT: u8 = 1;
 
 /// A DynamoDB item as its partition stores it, with its version and size.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StoredItem {
+pub(crate) struct StoredItem<I = Item> {
     /// The item's version, which grows with each write. The upper 48 bits are the writer's clock in milliseconds.
     pub(crate) version: u64,
     /// The item's size by DynamoDB's rules.
     pub(crate) bytes: u32,
     /// The item's attributes.
-    pub(crate) item: Item,
+    pub(crate) item: I,
 }
 
 #[derive(Serialize)]
@@ -57,6 +57,18 @@ pub(crate) fn decode<T: DeserializeOwned>(
 
 pub(crate) fn decode_record(bytes: &[u8]) -> Result<StoredItem, StoreError> {
     decode(bytes, "item")
+}
+
+/// Splits a stored item into its version, its size and its attributes, which stay encoded.
+pub(crate) fn split_record(bytes: &[u8]) -> Result<StoredItem<EncodedItem>, StoreError> {
+    match postcard::take_from_bytes::<(u8, u64, u32)>(bytes) {
+        Ok(((FORMAT, version, bytes), item)) => Ok(StoredItem {
+            version,
+            bytes,
+            item: EncodedItem::from_stored(item.to_vec()),
+        }),
+        _ => Err(StoreError::Damaged("item")),
+    }
 }
 
 /// A stored item's size by DynamoDB's rules, without decoding the item.

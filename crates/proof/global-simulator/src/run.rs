@@ -148,6 +148,8 @@ fn items_of(replica: &SimulatedRegionReplica, unfinished: &mut Vec<String>) -> R
         });
         items.extend(
             page.expect("the store works")
+                .decode()
+                .expect("the store has items")
                 .items
                 .iter()
                 .map(client::entry_of),

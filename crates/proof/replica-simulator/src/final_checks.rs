@@ -150,7 +150,7 @@ impl Simulation {
             };
             let partition = replica.partition();
             let items = match partition.scan(&everything) {
-                Ok(page) => page.items,
+                Ok(page) => page.decode().expect("the store has items").items,
                 Err(e) => {
                     breaches.push(InvariantViolation::Stuck(format!(
                         "partition {number}: {e}"

@@ -6,6 +6,7 @@
 pub mod api;
 pub mod backups;
 pub mod controller;
+mod decoded_responses;
 pub mod global_tables;
 pub mod host;
 mod messages;

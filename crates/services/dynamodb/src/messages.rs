@@ -10,7 +10,7 @@ use quorate_dynamo_global::{
     OutboundReplicationProgress, PeerRegionReply, ReplicationBacklog,
     ReplicationProgressPrerequisites, ReplicationRequest,
 };
-use quorate_dynamo_lang::{Item, Projection};
+use quorate_dynamo_lang::{EncodedItem, Item, Projection};
 use quorate_dynamo_store::{
     BulkLoadBatch, ChangeConsumerId, ChangeConsumers, ChangeLogReadView, ChangePage,
     ChangeSequence, GsiBackfillPage, GsiOutboxEntry, GsiSenderId, ItemChange, ItemWriteRejection,
@@ -190,14 +190,14 @@ pub(crate) enum TableFillWriteOutcome {
 /// A partition replica's reply to an operation.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum PartitionResponse {
-    /// The item with only the projected attributes, and the size of the full item.
-    Item {
+    /// `Item` for and from older releases. See `decoded_responses`.
+    DecodedItem {
         item: Option<Item>,
         bytes: u64,
         version: u64,
     },
-    /// Items of a query or scan.
-    Page(ResultPage),
+    /// `Page` for and from older releases.
+    DecodedPage(ResultPage<Item>),
     /// The result of the write.
     Wrote(Box<ItemWriteResponse>),
     /// The write was refused.
@@ -229,6 +229,14 @@ pub(crate) enum PartitionResponse {
     /// The partition's cross-region replication status, and its last hash position.
     Standing(OutboundReplicationProgress, u64),
     IndexRows(GsiBackfillPage),
+    /// The item with only the projected attributes, and the size of the full item.
+    Item {
+        item: Option<EncodedItem>,
+        bytes: u64,
+        version: u64,
+    },
+    /// Items of a query or scan.
+    Page(ResultPage),
 }
 
 /// Why a write was refused.

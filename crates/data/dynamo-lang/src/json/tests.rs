@@ -1,6 +1,9 @@
 //! JSON round trips of values, and AWS's messages for invalid ones.
 
-use super::{AttributeValueJsonError, read_item, read_value, write_item, write_value};
+use super::{
+    AttributeValueJsonError, read_item, read_value, write_encoded_item, write_item, write_value,
+};
+use crate::{EncodedItem, ItemDecodeError};
 
 fn round(json: &str) -> String {
     let mut out = Vec::new();
@@ -41,6 +44,38 @@ fn each_type_is_read_and_written() {
     }
     assert_eq!(round(r#"{"N":"1.50e2"}"#), r#"{"N":"150"}"#);
     assert_eq!(round(r#"{"S":"x","N":null,"other":{}}"#), r#"{"S":"x"}"#);
+}
+
+const EACH_TYPE: &str = concat!(
+    r#"{"!":{"S":""},"\"":{"S":"\\"},"b":{"B":"AP8="},"bs":{"BS":["AQ==","Ag=="]},"c":{"S":"\u001f"},"f":{"BOOL":false},"#,
+    r#""l":{"L":[{"L":[]},{"NULL":true}]},"m":{"M":{"a":{"M":{}},"t":{"BOOL":true}}},"n":{"N":"-0.05"},"#,
+    r#""ns":{"NS":["-1","200"]},"ss":{"SS":["a\n","é /"]}}"#,
+);
+
+#[test]
+fn an_encoded_item_is_written_as_the_same_json() {
+    for json in ["{}", EACH_TYPE] {
+        let item = read_item(json.as_bytes()).unwrap();
+        let encoded = EncodedItem::from(&item);
+        let mut out = Vec::new();
+        write_encoded_item(&encoded, &mut out).unwrap();
+        assert_eq!(String::from_utf8(out).unwrap(), json);
+        assert_eq!(encoded.decode(), Ok(item));
+    }
+}
+
+#[test]
+fn an_encoded_item_that_is_too_short_or_too_long_is_refused() {
+    let EncodedItem(whole) = EncodedItem::from(&read_item(EACH_TYPE.as_bytes()).unwrap());
+    let shorter = (0..whole.len()).map(|end| whole[..end].to_vec());
+    for bytes in shorter.chain([[&whole[..], &[0]].concat()]) {
+        let broken = EncodedItem::from_stored(bytes);
+        assert_eq!(
+            write_encoded_item(&broken, &mut Vec::new()),
+            Err(ItemDecodeError)
+        );
+        assert_eq!(broken.decode(), Err(ItemDecodeError));
+    }
 }
 
 #[test]

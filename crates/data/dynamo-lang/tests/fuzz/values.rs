@@ -3,9 +3,13 @@
 use std::cmp::Ordering;
 
 use proptest::prelude::*;
-use quorate_dynamo_lang::json::{read_item, read_value, write_item, write_value};
+use quorate_dynamo_lang::json::{
+    read_item, read_value, write_encoded_item, write_item, write_value,
+};
 use quorate_dynamo_lang::key_codec::{after_prefix, decode, encode_into, encode_prefix};
-use quorate_dynamo_lang::{AttributeValue, Number, ScalarType, item_bytes, value_bytes};
+use quorate_dynamo_lang::{
+    AttributeValue, EncodedItem, Item, Number, ScalarType, item_bytes, value_bytes,
+};
 
 use crate::run;
 
@@ -125,14 +129,23 @@ pub(crate) fn json_is_read() {
             write_value(&value, &mut out);
             assert_eq!(read_value(&out).unwrap(), value);
             let _ = value_bytes(&value);
+            is_transcoded_alike(&Item::from([(String::from("a"), value)]));
         }
         if let Ok(item) = read_item(bytes) {
             let mut out = Vec::new();
             write_item(&item, &mut out);
             assert_eq!(read_item(&out).unwrap(), item);
             let _ = item_bytes(&item);
+            is_transcoded_alike(&item);
         }
     });
+}
+
+fn is_transcoded_alike(item: &Item) {
+    let (mut wanted, mut transcoded) = (Vec::new(), Vec::new());
+    write_item(item, &mut wanted);
+    write_encoded_item(&EncodedItem::from(item), &mut transcoded).unwrap();
+    assert_eq!(transcoded, wanted);
 }
 
 fn number_texts() -> impl Strategy<Value = String> {

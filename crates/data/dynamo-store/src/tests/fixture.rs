@@ -176,7 +176,12 @@ pub(crate) fn everything() -> ScanPageRequest {
 }
 
 pub(crate) fn all_items(partition: &Partition) -> Vec<Item> {
-    let mut items = partition.scan(&everything()).unwrap().items;
+    let mut items = partition
+        .scan(&everything())
+        .unwrap()
+        .decode()
+        .unwrap()
+        .items;
     items.sort_by_key(|item| format!("{item:?}"));
     items
 }

@@ -92,10 +92,10 @@ fn an_index_is_paged_by_both_keys() {
             ..PageReadOptions::default()
         },
     };
-    let page = index.query(&plan).unwrap();
+    let page = index.query(&plan).unwrap().decode().unwrap();
     assert_eq!(page.last.as_ref(), Some(indexed(1, "g", 1).key()));
     plan.start = page.last;
-    let page = index.query(&plan).unwrap();
+    let page = index.query(&plan).unwrap().decode().unwrap();
     assert_eq!(page.items[0], *indexed(2, "g", 1).key());
 }
 

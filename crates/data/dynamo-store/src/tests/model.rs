@@ -158,7 +158,10 @@ fn check(base: &Partition, index: &Partition, model: &ReferenceTable) {
     let wanted: Vec<Item> = items.iter().filter_map(local).collect();
     let mut plan = everything();
     plan.index = ReadIndexSelector::Local(LOCAL);
-    assert_eq!(sorted(base.scan(&plan).unwrap().items), sorted(wanted));
+    assert_eq!(
+        sorted(base.scan(&plan).unwrap().decode().unwrap().items),
+        sorted(wanted)
+    );
     for pk in ["p", "q"] {
         let mine = items
             .iter()

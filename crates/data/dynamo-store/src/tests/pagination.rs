@@ -43,7 +43,7 @@ fn query(range: Option<SortKeyCondition>) -> QueryPageRequest {
     }
 }
 
-fn numbers(page: &ResultPage, name: &str) -> Vec<i64> {
+fn numbers(page: &ResultPage<Item>, name: &str) -> Vec<i64> {
     let texts = page.items.iter().map(|item| match &item[name] {
         AttributeValue::N(n) => n.to_string(),
         other => panic!("{other:?}"),
@@ -55,7 +55,16 @@ fn numbers(page: &ResultPage, name: &str) -> Vec<i64> {
 fn sort_conditions_choose_a_range() {
     let home = TempStore::open();
     let partition = filled(&home);
-    let found = |sort| numbers(&partition.query(&query(Some(sort))).unwrap(), "sk");
+    let found = |sort| {
+        numbers(
+            &partition
+                .query(&query(Some(sort)))
+                .unwrap()
+                .decode()
+                .unwrap(),
+            "sk",
+        )
+    };
     assert_eq!(found(SortKeyCondition::Eq(number(-3))), [-3]);
     assert_eq!(found(SortKeyCondition::Lt(number(-3))), [-5, -4]);
     assert_eq!(found(SortKeyCondition::Le(number(-3))), [-5, -4, -3]);
@@ -66,7 +75,7 @@ fn sort_conditions_choose_a_range() {
         [-1, 0, 1]
     );
     assert!(found(SortKeyCondition::Between(number(1), number(-1))).is_empty());
-    let all = partition.query(&query(None)).unwrap();
+    let all = partition.query(&query(None)).unwrap().decode().unwrap();
     assert_eq!(numbers(&all, "sk"), Vec::from_iter(-5..5));
     assert_eq!(all.last, None);
     let wrong = query(Some(SortKeyCondition::BeginsWith(number(1))));
@@ -91,7 +100,7 @@ fn begins_with_takes_what_starts_so() {
     let plan = query(Some(SortKeyCondition::BeginsWith(AttributeValue::S(
         String::from("ab"),
     ))));
-    let found = partition.query(&plan).unwrap();
+    let found = partition.query(&plan).unwrap().decode().unwrap();
     let texts: Vec<_> = found.items.iter().map(|i| i["sk"].clone()).collect();
     let wanted = ["ab", "ab\0c", "abc"].map(|text| AttributeValue::S(String::from(text)));
     assert_eq!(texts, wanted);
@@ -112,7 +121,7 @@ fn pages_follow_each_other_in_both_directions() {
             plan.wanted.limit = Some(2);
             let mut all = Vec::new();
             loop {
-                let page = partition.query(&plan).unwrap();
+                let page = partition.query(&plan).unwrap().decode().unwrap();
                 all.extend(numbers(&page, name));
                 plan.start = page.last;
                 if plan.start.is_none() {
@@ -138,12 +147,12 @@ fn the_limit_counts_before_the_filter() {
     plan.wanted.projection = Some(Projection::of(vec![
         quorate_dynamo_lang::DocumentPath::top("sk"),
     ]));
-    let page = partition.query(&plan).unwrap();
+    let page = partition.query(&plan).unwrap().decode().unwrap();
     assert_eq!((page.count, page.scanned_count), (2, 4));
     assert_eq!(page.last, Some(key("q", -2)));
     assert_eq!(page.items[0], item(r#"{"sk":{"N":"-4"}}"#));
     plan.wanted.count_only = true;
-    let page = partition.query(&plan).unwrap();
+    let page = partition.query(&plan).unwrap().decode().unwrap();
     assert_eq!((page.count, page.items.len()), (2, 0));
 }
 
@@ -153,7 +162,7 @@ fn a_local_index_has_its_projection_or_the_whole_item() {
     let partition = filled(&home);
     let mut plan = query(None);
     plan.index = ReadIndexSelector::Local(LOCAL);
-    let page = partition.query(&plan).unwrap();
+    let page = partition.query(&plan).unwrap().decode().unwrap();
     assert!(
         page.items
             .iter()
@@ -161,7 +170,7 @@ fn a_local_index_has_its_projection_or_the_whole_item() {
     );
     assert_eq!(page.fetched_units, 0);
     plan.wanted.whole_items = true;
-    let page = partition.query(&plan).unwrap();
+    let page = partition.query(&plan).unwrap().decode().unwrap();
     assert!(page.items.iter().all(|i| i.contains_key("w")));
     assert_eq!(page.fetched_units, 5);
 }
@@ -173,7 +182,7 @@ fn a_page_ends_with_the_row_that_fills_it() {
         ..StoreLimits::default()
     });
     let partition = filled(&home);
-    let page = partition.query(&query(None)).unwrap();
+    let page = partition.query(&query(None)).unwrap().decode().unwrap();
     assert_eq!((page.scanned_count, page.last), (3, Some(key("q", -3))));
     assert!(page.bytes >= 250);
 }
@@ -217,7 +226,7 @@ fn segments_of_a_scan_are_disjoint_and_complete() {
             };
             plan.wanted.limit = Some(3);
             loop {
-                let page = partition.scan(&plan).unwrap();
+                let page = partition.scan(&plan).unwrap().decode().unwrap();
                 found.extend(
                     page.items
                         .iter()
@@ -277,7 +286,7 @@ fn pages_get_over_deleted_rows_and_their_space_comes_back() {
         let pages = std::iter::successors(Some(read(None)), |page| {
             page.last.clone().map(|last| read(Some(last)))
         });
-        let pages: Vec<ResultPage> = pages.collect();
+        let pages: Vec<_> = pages.map(|page| page.decode().unwrap()).collect();
         let mut found: Vec<i64> = pages.iter().flat_map(|page| numbers(page, "sk")).collect();
         found.sort_unstable();
         assert_eq!(found, kept);

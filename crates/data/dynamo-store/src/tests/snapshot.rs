@@ -44,7 +44,7 @@ fn a_snapshot_takes_the_place_of_what_is_there() {
     assert_eq!(stream, b"rest");
     assert_eq!(dump(&to), dump(&from));
     assert_eq!((to.stats(), to.mark().unwrap()), (from.stats(), Some(mark)));
-    let locked = to.read(&key("p1", 1)).unwrap().locked;
+    let locked = to.read(&key("p1", 1), None).unwrap().locked;
     assert_eq!(locked, Some(TxnId(3)));
 }
 

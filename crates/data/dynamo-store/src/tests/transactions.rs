@@ -31,7 +31,7 @@ fn locked_items_are_not_written_by_others_until_the_commit() {
     let answers = prepared(&partition, &ops());
     assert_eq!(answers[1].old, Some(key("p", 2)));
     for sk in 1..=3 {
-        let read = partition.read(&key("p", sk)).unwrap();
+        let read = partition.read(&key("p", sk), None).unwrap();
         assert_eq!(read.locked, Some(TXN));
         let conflict = evaluate(&partition, &delete("p", sk));
         assert!(matches!(conflict, Err(ItemWriteRejection::Conflict(TXN))));
@@ -46,7 +46,7 @@ fn locked_items_are_not_written_by_others_until_the_commit() {
         Some(ops()[0].key())
     );
     assert_eq!(partition.get(&key("p", 2)).unwrap(), None);
-    assert_eq!(partition.read(&key("p", 3)).unwrap().locked, None);
+    assert_eq!(partition.read(&key("p", 3), None).unwrap().locked, None);
     write(&partition, &delete("p", 1));
 }
 

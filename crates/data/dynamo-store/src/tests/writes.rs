@@ -22,11 +22,14 @@ fn a_put_replaces_and_answers_what_was_there() {
     assert_eq!(answer.old, Some(item(first)));
     assert_eq!((answer.old_bytes, answer.new_bytes), (3 + 4 + 4, 3 + 4 + 7));
     assert_eq!(answer.collection_bytes, Some(14));
-    let read = partition.read(&key("p", 1)).unwrap();
-    assert_eq!(read.item.as_ref(), Some(second.key()));
+    let read = partition.read(&key("p", 1), None).unwrap();
+    assert_eq!(read.item, Some(second.key().into()));
     assert_eq!(read.version, (1_000 << 16) + 1);
     assert_eq!(partition.stats().bytes, 14);
-    assert_eq!(write(&partition, &delete("p", 1)).old, read.item);
+    assert_eq!(
+        write(&partition, &delete("p", 1)).old.as_ref(),
+        Some(second.key())
+    );
     assert_eq!(partition.get(&key("p", 1)).unwrap(), None);
     assert_eq!((partition.stats().items, partition.stats().bytes), (0, 0));
     assert_eq!(partition.collection_bytes(&key("p", 1)).unwrap(), 0);

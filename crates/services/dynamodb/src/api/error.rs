@@ -4,7 +4,7 @@ use http::StatusCode;
 use serde_json::{Map, Value, json};
 
 use quorate_control::{CatalogError, Record};
-use quorate_dynamo_lang::ValidationError;
+use quorate_dynamo_lang::{ItemDecodeError, ValidationError};
 
 use crate::model::TableNumberCounters;
 
@@ -173,6 +173,12 @@ impl ApiError {
 impl From<ValidationError> for ApiError {
     fn from(e: ValidationError) -> ApiError {
         ApiError::validation(e.message)
+    }
+}
+
+impl From<ItemDecodeError> for ApiError {
+    fn from(e: ItemDecodeError) -> ApiError {
+        ApiError::internal(e.to_string())
     }
 }
 

@@ -21,6 +21,7 @@ use quorate_dynamo_store::{NodePartitionStore, PartitionId, StoreError};
 use quorate_region::transport::{AuthenticatedRpcCaller, RpcClient, RpcRouter};
 
 use crate::backups::BackupJobContext;
+use crate::decoded_responses::AcceptsEncodedItems;
 use crate::global_tables::GlobalTableContext;
 use crate::host::bulk_load::IncomingBulkLoads;
 use crate::host::cached_reconcile_records::{
@@ -178,9 +179,16 @@ impl PartitionHost {
         let host = self.clone();
         router.on(
             PARTITION,
-            move |_: AuthenticatedRpcCaller, question: PartitionRequest| {
+            move |_: AuthenticatedRpcCaller, (question, AcceptsEncodedItems(accepts))| {
                 let host = host.clone();
-                async move { Ok(host.answer(question).await) }
+                async move {
+                    Ok(match host.answer(question).await {
+                        Ok(answer) if !accepts => answer
+                            .with_decoded_items()
+                            .map_err(|e| ReplicaRequestError::Unavailable(e.to_string())),
+                        answer => answer,
+                    })
+                }
             },
         );
         let host = self.clone();

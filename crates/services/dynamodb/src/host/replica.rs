@@ -351,7 +351,7 @@ impl PartitionReplica {
     ) -> Result<PartitionResponse, ReplicaRequestError> {
         let deadline = Instant::now() + LOCK_WAIT;
         loop {
-            let found: ItemReadResult = self.read(freshness, |p| p.read(key)).await?;
+            let found: ItemReadResult = self.read(freshness, |p| p.read(key, projection)).await?;
             // The locking transaction's outcome is not known here yet, so the read waits for it.
             if freshness == ReadConsistency::Strong && found.locked.is_some() {
                 if Instant::now() >= deadline {
@@ -364,12 +364,8 @@ impl PartitionReplica {
             let strong = freshness == ReadConsistency::Strong;
             let position = || self.partition.key(key).ok().map(|key| key.position());
             self.heat.note_read(found.bytes as u64, strong, position);
-            let item = match projection {
-                Some(projection) => found.item.map(|item| projection.project(&item)),
-                None => found.item,
-            };
             return Ok(PartitionResponse::Item {
-                item,
+                item: found.item,
                 bytes: found.bytes as u64,
                 version: found.version,
             });

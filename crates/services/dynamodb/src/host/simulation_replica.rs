@@ -108,7 +108,10 @@ impl SimulationReplica {
             freshness: ReadConsistency::Strong,
         };
         match self.replica.answer(get).await? {
-            PartitionResponse::Item { item, .. } => Ok(item),
+            PartitionResponse::Item { item, .. } => {
+                let item = item.map(|item| item.decode()).transpose();
+                item.map_err(|e| SimulatedReplicaError::Unavailable(e.to_string()))
+            }
             other => Err(SimulatedReplicaError::Unavailable(format!("{other:?}"))),
         }
     }

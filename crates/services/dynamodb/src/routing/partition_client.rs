@@ -9,6 +9,7 @@ use quorate_base::NodeId;
 use quorate_control::CatalogError;
 use quorate_region::transport::{RpcClient, RpcError};
 
+use crate::decoded_responses::AcceptsEncodedItems;
 use crate::messages::{
     PARTITION, PartitionRequest, PartitionResponse, PartitionRpcOperation, ReadConsistency,
     ReplicaRequestError,
@@ -302,12 +303,13 @@ impl PartitionClient {
         question: &PartitionRequest,
         timeout: Duration,
     ) -> Result<Result<PartitionResponse, ReplicaRequestError>, RpcError> {
+        let question = (question, AcceptsEncodedItems(true));
         let called = self
             .caller
-            .call(&target.node, target.address, PARTITION, question, timeout);
-        let answer = called.await;
+            .call(&target.node, target.address, PARTITION, &question, timeout);
+        let answer: Result<Result<_, _>, _> = called.await;
         self.silent.note(&target.node, answer.is_err());
-        answer
+        Ok(answer?.map(PartitionResponse::with_encoded_items))
     }
 
     /// Calls the presumed leader, and gives up if another replica claims to lead: a paused or partitioned leader never replies.

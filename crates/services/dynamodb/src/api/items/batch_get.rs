@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::{Map, Value, json};
 use tokio::task::JoinSet;
 
-use quorate_dynamo_lang::{Item, Projection};
+use quorate_dynamo_lang::{EncodedItem, Item, ItemDecodeError, Projection};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
@@ -16,7 +16,7 @@ use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, C
 use crate::api::items::get::{freshness, projection};
 use crate::api::items::read_source::check_paths;
 use crate::api::items::request_bodies::{BatchGetInput, BatchGetKeysInput, read};
-use crate::api::items::response::{body, item_value};
+use crate::api::items::response::{body, body_with, item_value, write_items};
 use crate::api::items::{admission, table_independent_validation, table_lookup};
 use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::model::IndexNumber;
@@ -36,7 +36,7 @@ struct BatchGetTableRequest {
     input: BatchGetKeysInput,
 }
 
-type KeyReadResult = Result<(Option<Item>, u64), PartitionCallError>;
+type KeyReadResult = Result<(Option<EncodedItem>, u64), PartitionCallError>;
 
 pub(crate) async fn batch_get_item(
     context: &RequestContext<'_>,
@@ -60,26 +60,43 @@ pub(crate) async fn batch_get_item(
         parts.push(part(context, &text, keys)?);
     }
     let mut fetched = fetch_all(context, &parts).await?;
-    let mut responses = Map::new();
+    let mut responses = Vec::new();
     let mut unprocessed = Map::new();
     let mut capacity = Vec::new();
     let mut space = BatchGetSizeBudget::new();
     for (at, part) in parts.iter().enumerate() {
         let of_part = fetched.remove(&at).unwrap_or_default();
         let taken = take(part, of_part, &mut space)?;
-        responses.insert(part.name.clone(), Value::Array(taken.items));
+        responses.push((part.name.as_str(), taken.items));
         if !taken.left.is_empty() {
             unprocessed.insert(part.name.clone(), unprocessed_keys(&part.input, taken.left));
         }
         capacity.extend(taken.consumed.json(&part.name, report, None));
     }
     let mut answer = Map::new();
-    answer.insert(String::from("Responses"), Value::Object(responses));
     answer.insert(String::from("UnprocessedKeys"), Value::Object(unprocessed));
     if report != CapacityDetailLevel::None {
         answer.insert(String::from("ConsumedCapacity"), Value::Array(capacity));
     }
-    Ok(body(&answer))
+    body_with("Responses", |out| write_tables(&responses, out), &answer)
+}
+
+/// Appends a JSON object with each table's items.
+fn write_tables(
+    tables: &[(&str, Vec<EncodedItem>)],
+    out: &mut Vec<u8>,
+) -> Result<(), ItemDecodeError> {
+    out.push(b'{');
+    for (index, (name, items)) in tables.iter().enumerate() {
+        if index > 0 {
+            out.push(b',');
+        }
+        out.extend(body(name));
+        out.push(b':');
+        write_items(items, out)?;
+    }
+    out.push(b'}');
+    Ok(())
 }
 
 fn part(
@@ -187,7 +204,7 @@ async fn fetch_all(
 /// One table's part of a `BatchGetItem` response: its items, unprocessed keys and consumed capacity.
 #[derive(Default)]
 struct BatchGetTableResponse {
-    items: Vec<Value>,
+    items: Vec<EncodedItem>,
     left: Vec<Item>,
     consumed: ConsumedCapacity,
 }
@@ -203,7 +220,7 @@ fn take(
             Ok((item, bytes)) if space.take(&part.route, to, bytes) => {
                 let units = CapacityUnits::read(bytes, part.freshness == ReadConsistency::Strong);
                 taken.consumed.add(&ConsumedCapacity::of_table(units));
-                taken.items.extend(item.as_ref().map(item_value));
+                taken.items.extend(item);
             }
             Ok(_) | Err(PartitionCallError::Unavailable(_) | PartitionCallError::Unknown(_)) => {
                 taken.left.push(key.clone());

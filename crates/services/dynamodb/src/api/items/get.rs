@@ -4,30 +4,29 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde_json::Value;
 
-use quorate_dynamo_lang::json::WireItem;
+use quorate_dynamo_lang::json::write_encoded_item;
 use quorate_dynamo_lang::legacy::{
     ExpressionAndLegacyParameters, attributes_to_get, check_parameters,
 };
-use quorate_dynamo_lang::{Item, Placeholders, Projection};
+use quorate_dynamo_lang::{EncodedItem, Item, Placeholders, Projection};
 
 use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
 use crate::api::items::read_source::check_paths;
 use crate::api::items::request_bodies::{AttributeNamePlaceholders, GetItemInput, read};
-use crate::api::items::response::body;
+use crate::api::items::response::{body, body_with};
 use crate::api::items::{admission, table_independent_validation, table_lookup};
 use crate::messages::{PartitionResponse, PartitionRpcOperation, ReadConsistency};
 use crate::model::IndexNumber;
 use crate::routing::{PartitionCallError, TableHashPosition};
 
+/// The response without its `Item`.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct GetItemOutput {
     #[serde(skip_serializing_if = "Option::is_none")]
     consumed_capacity: Option<Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    item: Option<WireItem>,
 }
 
 pub(crate) async fn get_item(
@@ -59,7 +58,7 @@ pub(crate) async fn get_item(
         key.get(name)
     })
     .await?;
-    let found = fetch(
+    let found = fetch_encoded(
         context,
         table_lookup::of_key(name, &schema, &key)?,
         key,
@@ -70,10 +69,13 @@ pub(crate) async fn get_item(
     let units = CapacityUnits::read(size, strong);
     admitted.settle_read(context, units);
     let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
-    Ok(body(&GetItemOutput {
+    let others = GetItemOutput {
         consumed_capacity: ConsumedCapacity::of_table(units).json(name, report, None),
-        item: item.map(WireItem),
-    }))
+    };
+    match item {
+        Some(item) => body_with("Item", |out| write_encoded_item(&item, out), &others),
+        None => Ok(body(&others)),
+    }
 }
 
 /// The read consistency level that the request parameter `ConsistentRead` selects.
@@ -90,9 +92,19 @@ pub(crate) async fn fetch(
     context: &RequestContext<'_>,
     to: TableHashPosition,
     key: Item,
-    projection: Option<Projection>,
     freshness: ReadConsistency,
 ) -> Result<(Option<Item>, u64), ApiError> {
+    let (item, bytes) = fetch_encoded(context, to, key, None, freshness).await?;
+    Ok((item.map(|item| item.decode()).transpose()?, bytes))
+}
+
+async fn fetch_encoded(
+    context: &RequestContext<'_>,
+    to: TableHashPosition,
+    key: Item,
+    projection: Option<Projection>,
+    freshness: ReadConsistency,
+) -> Result<(Option<EncodedItem>, u64), ApiError> {
     let op = PartitionRpcOperation::Get {
         key,
         projection,

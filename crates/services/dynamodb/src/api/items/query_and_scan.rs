@@ -15,7 +15,7 @@ use crate::api::error::ApiError;
 use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
 use crate::api::items::read_source::QueryOrScanSource;
 use crate::api::items::request_bodies::{QueryOrScanInput, read};
-use crate::api::items::response::body;
+use crate::api::items::response::{body, body_with, write_items};
 use crate::api::items::result_page::{QueryOrScanPage, ResultPageReader};
 use crate::api::items::selection::{AttributeSelection, selection};
 use crate::api::items::{
@@ -24,11 +24,10 @@ use crate::api::items::{
 use crate::messages::ReadConsistency;
 use crate::model::HashRange;
 
+/// The response without its `Items`.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct QueryOrScanOutput {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    items: Option<Vec<WireItem>>,
     count: u64,
     scanned_count: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -98,9 +97,7 @@ pub(crate) async fn query(
     // Return no `LastEvaluatedKey` if the query can match at most one row: such a query accepts no `ExclusiveStartKey`.
     searched.last.take_if(|_| source.has_one_row_per_key());
     admitted.settle_read(context, searched.units(strong));
-    Ok(answer(
-        &source, name, &input, &selection, freshness, searched,
-    ))
+    answer(&source, name, &input, &selection, freshness, searched)
 }
 
 pub(crate) async fn scan(context: &RequestContext<'_>, bytes: &Bytes) -> Result<Vec<u8>, ApiError> {
@@ -134,9 +131,7 @@ pub(crate) async fn scan(context: &RequestContext<'_>, bytes: &Bytes) -> Result<
     let searched = pages.scan(segment, start).await?;
     admission::count_returned(context, &table, "Scan", searched.count);
     admitted.settle_read(context, searched.units(strong));
-    Ok(answer(
-        &source, name, &input, &selection, freshness, searched,
-    ))
+    answer(&source, name, &input, &selection, freshness, searched)
 }
 
 fn answer(
@@ -146,17 +141,19 @@ fn answer(
     selection: &AttributeSelection,
     freshness: ReadConsistency,
     searched: QueryOrScanPage,
-) -> Vec<u8> {
+) -> Result<Vec<u8>, ApiError> {
     let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let consumed = cost(source, freshness, &searched);
-    let items = searched.items.into_iter().map(WireItem).collect();
-    body(&QueryOrScanOutput {
-        items: (!selection.counts_only).then_some(items),
+    let others = QueryOrScanOutput {
         count: searched.count,
         scanned_count: searched.scanned,
         last_evaluated_key: searched.last.map(WireItem),
         consumed_capacity: consumed.json(name, report, None),
-    })
+    };
+    if selection.counts_only {
+        return Ok(body(&others));
+    }
+    body_with("Items", |out| write_items(&searched.items, out), &others)
 }
 
 /// The capacity that a page consumed.

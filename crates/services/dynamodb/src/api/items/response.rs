@@ -3,16 +3,51 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use quorate_dynamo_lang::Item;
-use quorate_dynamo_lang::json::ItemAsJson;
+use quorate_dynamo_lang::json::{ItemAsJson, write_encoded_item};
+use quorate_dynamo_lang::{EncodedItem, Item, ItemDecodeError};
 
 use crate::api::error::ApiError;
 use crate::messages::WriteRejection;
 use crate::routing::PartitionCallError;
 
+/// Room for a response with one item of a usual size.
+const BODY_CAPACITY: usize = 2_048;
+
 /// Serializes a response as JSON.
 pub(crate) fn body<T: Serialize>(answer: &T) -> Vec<u8> {
     serde_json::to_vec(answer).expect("answers are plain data with string keys")
+}
+
+/// Serializes a response whose first field is `field`, with the JSON that `write` appends. `others` has the other fields.
+pub(crate) fn body_with<T: Serialize>(
+    field: &'static str,
+    write: impl FnOnce(&mut Vec<u8>) -> Result<(), ItemDecodeError>,
+    others: &T,
+) -> Result<Vec<u8>, ApiError> {
+    let mut out = Vec::with_capacity(BODY_CAPACITY);
+    out.extend([b"{\"", field.as_bytes(), b"\":"].into_iter().flatten());
+    write(&mut out)?;
+    let end = out.len();
+    serde_json::to_writer(&mut out, others).expect("answers are plain data with string keys");
+    if &out[end..] == b"{}" {
+        out.remove(end);
+    } else {
+        out[end] = b',';
+    }
+    Ok(out)
+}
+
+/// Appends the items as a JSON array.
+pub(crate) fn write_items(items: &[EncodedItem], out: &mut Vec<u8>) -> Result<(), ItemDecodeError> {
+    out.push(b'[');
+    for (index, item) in items.iter().enumerate() {
+        if index > 0 {
+            out.push(b',');
+        }
+        write_encoded_item(item, out)?;
+    }
+    out.push(b']');
+    Ok(())
 }
 
 /// An item as a JSON value, for nesting in a response.
@@ -78,4 +113,20 @@ fn float(whole: u64) -> f64 {
     #[allow(clippy::cast_precision_loss)]
     let float = whole as f64;
     float
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn items_are_joined_with_the_other_fields() {
+        let items = vec![EncodedItem::from(&Item::new()); 2];
+        let text = |others: Value| {
+            let body = body_with("Items", |out| write_items(&items, out), &others);
+            String::from_utf8(body.unwrap()).unwrap()
+        };
+        assert_eq!(text(json!({})), r#"{"Items":[{},{}]}"#);
+        assert_eq!(text(json!({"Count": 2})), r#"{"Items":[{},{}],"Count":2}"#);
+    }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use quorate_dynamo_lang::key_codec::hash_position;
-use quorate_dynamo_lang::{Condition, Item, KeyCondition, KeySchema};
+use quorate_dynamo_lang::{Condition, EncodedItem, Item, KeyCondition, KeySchema};
 use quorate_dynamo_store::{
     PageReadOptions, QueryPageRequest, ReadIndexSelector, ResultPage, ScanPageRequest,
 };
@@ -40,7 +40,7 @@ pub(crate) struct ResultPageReader<'a> {
 /// One page of a `Query`'s or `Scan`'s results, with its counts.
 #[derive(Debug, Default)]
 pub(crate) struct QueryOrScanPage {
-    pub(crate) items: Vec<Item>,
+    pub(crate) items: Vec<EncodedItem>,
     pub(crate) count: u64,
     pub(crate) scanned: u64,
     /// The size of the rows that this page read, in bytes.

@@ -260,7 +260,7 @@ async fn read_all(
             return Err(PartitionCallError::unexpected().into());
         };
         found[place] = Some(TransactGetItemResult {
-            item,
+            item: item.map(|item| item.decode()).transpose()?,
             bytes,
             version,
         });

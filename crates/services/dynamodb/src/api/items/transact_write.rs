@@ -225,7 +225,6 @@ async fn used(
         context,
         to,
         transaction_ledger::key(&id),
-        None,
         ReadConsistency::Strong,
     )
     .await?;
@@ -243,7 +242,7 @@ async fn repeated(
     if token.was_used_for(earlier) {
         let reads = planned.iter().map(|one| {
             let to = one.action.position.clone();
-            get::fetch(context, to, one.key.clone(), None, ReadConsistency::Strong)
+            get::fetch(context, to, one.key.clone(), ReadConsistency::Strong)
         });
         let mut answers = Vec::with_capacity(planned.len());
         for read in reads {

@@ -350,6 +350,7 @@ fn finish(
         ) => {
             let units = CapacityUnits::read(bytes, call.freshness == Some(ReadConsistency::Strong));
             admitted.settle_read(context, units);
+            let item = item.map(|item| item.decode()).transpose()?;
             let item = item.map(|item| item_value(&select.project(&item)));
             Ok((item, ConsumedCapacity::of_table(units)))
         }

@@ -293,7 +293,7 @@ impl SelectExecution<'_> {
         for (number, key) in keys.into_iter().enumerate().skip(from.done) {
             schema.check_key(&key)?;
             let to = table_lookup::of_key(&self.select.table, schema, &key)?;
-            let (item, bytes) = fetch(self.context, to, key, None, self.freshness).await?;
+            let (item, bytes) = fetch(self.context, to, key, self.freshness).await?;
             let units = CapacityUnits::read(bytes, self.freshness == ReadConsistency::Strong);
             found.consumed.add(&ConsumedCapacity::of_table(units));
             found.read += 1;
@@ -330,7 +330,7 @@ impl SelectExecution<'_> {
             let pages = self.pages(rest.clone(), found.space(self.limit));
             let searched = pages.query(query, self.order.forward, start.take()).await?;
             let last = searched.last.clone();
-            self.take(&mut found, searched);
+            self.take(&mut found, &searched)?;
             let place = match last {
                 Some(last) => SelectPagePosition {
                     done: number,
@@ -363,7 +363,7 @@ impl SelectExecution<'_> {
             next,
             ..SelectPage::default()
         };
-        self.take(&mut found, searched);
+        self.take(&mut found, &searched)?;
         Ok(found)
     }
 
@@ -379,12 +379,14 @@ impl SelectExecution<'_> {
         }
     }
 
-    fn take(&self, found: &mut SelectPage, searched: QueryOrScanPage) {
-        let consumed = cost(self.source, self.freshness, &searched);
+    fn take(&self, found: &mut SelectPage, searched: &QueryOrScanPage) -> Result<(), ApiError> {
+        let consumed = cost(self.source, self.freshness, searched);
         found.consumed.add(&consumed);
         found.read += searched.scanned;
         found.bytes += searched.bytes;
-        let items = searched.items.iter().map(|item| self.select.project(item));
-        found.items.extend(items);
+        for item in &searched.items {
+            found.items.push(self.select.project(&item.decode()?));
+        }
+        Ok(())
     }
 }
