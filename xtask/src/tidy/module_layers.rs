@@ -13,7 +13,7 @@ const ORDER: &[(&str, &str)] = &[
     ("cloudwatch", "errors history query region alarms api"),
     ("data-api", "error service_lookups request placeholders statement_result session mysql postgres session_pool service"),
     ("delivery", "filter model record_backlog stream_feed batch_retry lambda kinesis log_export notifications stream_delivery_jobs api"),
-    ("dynamodb", "model messages routing throttle transaction_ledger operator_table_status backups global_tables controller host recovery api"),
+    ("dynamodb", "model messages decoded_responses routing throttle transaction_ledger operator_table_status backups global_tables controller host recovery api"),
     ("elasticache", "model offerings events decide simulated controller agent endpoint_source recovery api"),
     ("fis", "fault_injector region offerings verdict alarms template experiment targets run api"),
     ("iam", "error model managed_policies account_snapshot session_token directory user_key_shortcut authorization api"),
