@@ -1,8 +1,5 @@
 //! An item in the bytes that a partition stores, which a read passes on without building its maps.
 
-use std::fmt;
-
-use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::value::Item;
@@ -47,16 +44,6 @@ impl Serialize for EncodedItem {
 
 impl<'de> Deserialize<'de> for EncodedItem {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<EncodedItem, D::Error> {
-        struct BytesVisitor;
-        impl Visitor<'_> for BytesVisitor {
-            type Value = EncodedItem;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an item's bytes")
-            }
-            fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<EncodedItem, E> {
-                Ok(EncodedItem(bytes.to_vec()))
-            }
-        }
-        from.deserialize_bytes(BytesVisitor)
+        <&[u8]>::deserialize(from).map(|bytes| EncodedItem(bytes.to_vec()))
     }
 }
