@@ -248,7 +248,10 @@ impl FileSystemInner {
         unit: AtomicWriteBatch,
     ) -> Result<(), FsError> {
         let open = !state.holds.none_open();
-        self.holds_open.store(open, Ordering::Release);
+        // A notification is a system call, even when nobody waits.
+        if self.holds_open.swap(open, Ordering::AcqRel) && !open {
+            self.holds_ended.notify_all();
+        }
         if open && self.timer_idle.swap(false, Ordering::AcqRel) {
             self.timer.notify_all();
         }
@@ -265,9 +268,6 @@ impl FileSystemInner {
             Ok(lsn) => {
                 state.logged(&touched, lsn);
                 state.point_owed = open;
-                if !open {
-                    self.holds_ended.notify_all();
-                }
                 Ok(())
             }
             Err(error) => Err(self.refused(state, error)),
