@@ -231,23 +231,25 @@ def test_a_restore_goes_on_when_every_node_is_killed_under_it(region, clusters, 
 
 
 def test_a_snapshot_adds_what_changed_and_outlives_the_one_before(region, clusters, books):
-    def stored_bytes():
+    def file_sizes():
         files = (file.stat() for file in files_below(region.data / "archive", "/rds/cluster-*.pages.data/*"))
-        return sum({file.st_ino: file.st_size for file in files}.values())
+        return {file.st_ino: file.st_size for file in files}
 
     def grows_by(snapshot, change):
         books.ask(change)
         books.ask("checkpoint")
         clusters.wait(NAME, lambda found: found["Status"] == "available", "available again")
-        before = stored_bytes()
+        before = file_sizes()
         take(clusters, snapshot)
-        return stored_bytes() - before
+        return sum(size for file, size in file_sizes().items() if file not in before)
 
     grows_by("monday", "create table dropped as select * from bulk limit 1000")
     # Either may be the full one that is due now and then.
     tuesday = grows_by("tuesday", "drop table dropped; update bulk set text = 'changed' where n <= 50")
     wednesday = grows_by("wednesday", "delete from bulk where n <= 20")
-    assert 0 < min(tuesday, wednesday) < books.one("select pg_table_size('bulk')") / 10
+    full = max(file_sizes().values())
+    assert 0 < min(tuesday, wednesday) < full / 10
+    assert full < books.one("select pg_table_size('bulk')") / 2, "pages are compressed"
     for earlier in ("monday", "tuesday"):
         clusters.api.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=earlier)
     until(lambda: not {"monday", "tuesday"} & set(names(clusters)), TAKEN_S, "the earlier ones are gone")

@@ -10,6 +10,7 @@ from harness.aurora import Clusters
 from harness.aws import client
 from harness.disasters import wait_archived, with_own_archive
 from harness.dynamodb import dynamodb, make_table
+from harness.files import files_below
 from harness.global_tables import EU, US
 from harness.kms import new_key, sse
 from harness.mysql import MysqlClusters
@@ -65,6 +66,16 @@ def test_an_encrypted_cluster_opens_and_its_backups_restore(older, kind):
         DBClusterIdentifier="new", SourceDBClusterIdentifier="vault", RestoreToTime=archived
     )
     assert clusters.begin("new").one(ROWS) == 3
+
+    clusters.database("vault").ask("insert into kept values (4)")
+    clusters.api.create_db_cluster_snapshot(DBClusterIdentifier="vault", DBClusterSnapshotIdentifier="four")
+    clusters.api.get_waiter("db_cluster_snapshot_available").wait(WaiterConfig={"Delay": 1})
+    newest = max(files_below(older.folder, "/manifest.json.meta"), key=lambda file: file.stat().st_mtime)
+    assert list(newest.parent.glob("earlier-*")), "it has files of both releases"
+    clusters.api.restore_db_cluster_from_snapshot(
+        DBClusterIdentifier="mixed", SnapshotIdentifier="four", Engine=kind.ENGINE
+    )
+    assert clusters.begin("mixed").one(ROWS) == 4
 
 
 def test_keys_secrets_users_and_sessions_go_on_working(older):

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
@@ -31,6 +32,8 @@ const TRY_AGAIN: Duration = Duration::from_millis(100);
 pub(crate) const RENEW_EVERY: Duration = Duration::from_secs(10);
 /// Maximum attempts to find a durable LSN at which to read the volume.
 const TRIES_MAX: usize = 50;
+/// Each listing of a protection group's pages keeps a core of some node busy.
+const GROUPS_LISTED_AT_ONCE: usize = 4;
 
 /// A read-only snapshot of a volume at one LSN.
 pub struct VolumeReadView {
@@ -246,20 +249,25 @@ impl VolumeReadView {
         &self,
         since: Lsn,
     ) -> Result<(PageIdRanges, PageIdRanges), PageIoError> {
-        let mut all = PageIdRanges::default();
-        let mut changed = PageIdRanges::default();
-        for (group, tail) in &self.tails {
+        let of_group = async |(group, tail): (&GroupIndex, &Lsn)| {
+            let (mut all, mut changed) = (Vec::new(), Vec::new());
             let mut next = Some(PageId(0));
             while let Some(from) = next {
                 let (listed, runs) = self
-                    .runtime
-                    .block_on(self.reading.list_changes(*group, from, since, *tail))?;
-                all.0.extend(listed.runs);
-                changed.0.extend(runs);
+                    .reading
+                    .list_changes(*group, from, since, *tail)
+                    .await?;
+                all.extend(listed.runs);
+                changed.extend(runs);
                 next = listed.next;
             }
-        }
-        Ok((all, changed))
+            Ok::<_, PageIoError>((all, changed))
+        };
+        let groups = stream::iter(&self.tails).map(of_group);
+        let (all, changed): (Vec<_>, Vec<_>) = self
+            .runtime
+            .block_on(groups.buffered(GROUPS_LISTED_AT_ONCE).try_collect())?;
+        Ok((PageIdRanges(all.concat()), PageIdRanges(changed.concat())))
     }
 
     /// The LSN as of which this snapshot reads the volume.

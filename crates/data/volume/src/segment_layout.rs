@@ -11,8 +11,10 @@ use crate::protocol::{GroupIndex, GroupMembership, ProtectionGroupPageCounts, Vo
 
 /// Volume format version 2, which adds compressed log records and larger protection groups.
 pub const FORMAT_2: u32 = 2;
+/// Volume format version 3, which adds compressed pages in snapshots.
+pub(crate) const FORMAT_3: u32 = 3;
 /// The newest format of volumes that Quorate reads.
-pub const VOLUME_FORMAT: u32 = FORMAT_2;
+pub const VOLUME_FORMAT: u32 = FORMAT_3;
 
 /// A volume's page size and protection groups, and the nodes that hold its segments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -39,17 +39,13 @@ impl SegmentHost {
         }
         let store = self.store.clone();
         let listing = tokio::task::spawn_blocking(move || {
-            let (pages, next) = store.list_pages(&cell.id, from.from, from.at, PAGES_MAX)?;
-            let mut changed = Vec::new();
-            if let Some(since) = since {
-                for page in &pages {
-                    if store.may_have_changed(&cell.id, *page, since, from.at)? {
-                        changed.push(*page);
-                    }
-                }
-            }
-            let runs = runs_of(&pages);
-            Ok((PageIdListingResponse { runs, next }, runs_of(&changed)))
+            let listing = store.list_pages(&cell.id, from.from, from.at, PAGES_MAX)?;
+            let changed = since.map(|since| runs_of(listing.changed_after(since)));
+            let all = PageIdListingResponse {
+                runs: runs_of(listing.pages()),
+                next: listing.next,
+            };
+            Ok((all, changed.unwrap_or_default()))
         });
         let listed = listing.await.expect("listing pages does not panic");
         listed.map_err(|e| disk(&e))
@@ -57,12 +53,12 @@ impl SegmentHost {
 }
 
 /// Groups ascending pages into contiguous runs.
-fn runs_of(pages: &[PageId]) -> Vec<(PageId, u64)> {
+fn runs_of(pages: impl IntoIterator<Item = PageId>) -> Vec<(PageId, u64)> {
     let mut runs: Vec<(PageId, u64)> = Vec::new();
     for page in pages {
         match runs.last_mut() {
             Some((first, count)) if first.0 + *count == page.0 => *count += 1,
-            _ => runs.push((*page, 1)),
+            _ => runs.push((page, 1)),
         }
     }
     runs
@@ -76,7 +72,7 @@ mod tests {
     fn pages_that_follow_each_other_are_one_run() {
         let pages = [3, 4, 5, 9, 11, 12].map(PageId);
         let runs = [(PageId(3), 3), (PageId(9), 1), (PageId(11), 2)];
-        assert_eq!(runs_of(&pages), runs);
-        assert_eq!(runs_of(&[]), []);
+        assert_eq!(runs_of(pages), runs);
+        assert_eq!(runs_of([]), []);
     }
 }

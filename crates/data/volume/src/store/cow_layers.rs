@@ -89,7 +89,8 @@ impl PageStore {
         // corruption.
         let list = |layer: &u32| {
             let rows = self
-                .pages_stored(*layer, PageId(0))
+                .version_ids(*layer, PageId(0))
+                .map(|version| version.map(|(page, _)| page))
                 .take(LISTED_ROWS_MAX + 1);
             let pages: Vec<PageId> = rows.collect::<Result<_, _>>().ok()?;
             (pages.len() <= LISTED_ROWS_MAX).then_some(pages)
@@ -148,14 +149,16 @@ impl PageStore {
         })
     }
 
-    /// The page id of each stored version from `from` on. A page with several versions repeats.
-    pub(super) fn pages_stored_in(
+    /// As [`PageStore::versions_in`], but only each version's page and LSN.
+    pub(super) fn version_ids_in(
         &self,
         layers: &CowLayerStack,
         from: PageId,
-    ) -> impl Iterator<Item = Result<PageId, SegmentStoreError>> {
-        let of_layer = |layer| self.pages_stored(layer, from);
-        LayerMergeIterator::new(layers.all().map(of_layer), |page: &PageId| *page)
+    ) -> impl Iterator<Item = Result<(PageId, Lsn), SegmentStoreError>> {
+        let of_layer = |layer| self.version_ids(layer, from);
+        LayerMergeIterator::new(layers.all().map(of_layer), |(page, _): &(PageId, Lsn)| {
+            *page
+        })
     }
 
     /// An unused number for a copy-on-write layer.

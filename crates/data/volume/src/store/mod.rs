@@ -68,6 +68,7 @@ pub(crate) use codec::{get_record, put_record};
 pub use copy_and_scrub::{PageCopyBatch, ScrubBatchResult};
 pub use error::SegmentStoreError;
 pub use faults::InjectedFaults;
+pub use list_pages::PageListing;
 pub use log_entry::{
     AppendedLogEnd, RecordsAfterLsn, SegmentAtStartup, SegmentDataLoss, SegmentLsnBounds,
     SegmentUsage, StoreLogEntry,

@@ -11,7 +11,7 @@
 //! - All records above `gone_to` that this segment has are in `records`; those above `coalesced_to` also in `by_page`.
 //! - A record that is not yet written to a file is in memory.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -338,12 +338,13 @@ impl SegmentRecordIndex {
         wanted.map(|lsn| self.records[lsn].clone()).collect()
     }
 
-    /// The pages from `from` on, ascending, that have an uncoalesced log record at or below `at`.
-    pub(super) fn pages_waiting(&self, from: PageId, at: Lsn) -> BTreeSet<PageId> {
-        let changed = self.by_page.iter().filter(|(page, lsns)| {
-            **page >= from && lsns.first().is_some_and(|first| *first <= at)
-        });
-        changed.map(|(page, _)| *page).collect()
+    /// The pages from `from` on that have an uncoalesced log record at or below `at`, each with the LSN of the last such record.
+    pub(super) fn pages_waiting(&self, from: PageId, at: Lsn) -> Vec<(PageId, Lsn)> {
+        let pages = self.by_page.iter().filter(|(page, _)| **page >= from);
+        let last = |lsns: &[Lsn]| lsns.iter().copied().rfind(|lsn| *lsn <= at);
+        pages
+            .filter_map(|(page, lsns)| Some((*page, last(lsns)?)))
+            .collect()
     }
 
     pub(super) fn slot(&self, lsn: Lsn) -> Option<&RecordIndexEntry> {

@@ -46,7 +46,8 @@ fn all_of(pages: &impl PageDevice) -> BTreeMap<u64, Bytes> {
 
 fn to_part(view: &Arc<VolumeReadView>) -> Vec<u8> {
     let page_bytes = u32::try_from(view.page_bytes()).unwrap();
-    let mut part = SnapshotPageFileWriter::new(Vec::new(), page_bytes).unwrap();
+    let mut part =
+        SnapshotPageFileWriter::new(Vec::new(), page_bytes, quorate_volume::VOLUME_FORMAT).unwrap();
     let mut source = SnapshotPageReader::new(view.clone()).unwrap();
     while let Some(pages) = source.next_pages().unwrap() {
         for (page, bytes) in pages {

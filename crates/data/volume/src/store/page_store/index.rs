@@ -15,7 +15,7 @@ use super::files::{PageFileAppender, PageFileFolder, PageFileLiveBytes};
 use super::index_rows::{
     FILE_USAGE, LAYER, LAYERS, META, MIGRATED, PageIndexValue, PageVersionKey, SUPERSEDED,
     StoredPageVersion, VERSION, checksummed_value, number_at, number_of, numbered_key, open_value,
-    read_version, superseded_key, version_key,
+    read_version, superseded_key, version_id, version_key,
 };
 use crate::protocol::{Lsn, PageId, SegmentId};
 use crate::store::cow_layers::CowLayerStack;
@@ -230,16 +230,16 @@ impl PageStore {
             .map(read_version)
     }
 
-    /// The page id of each stored version from `from` on, without reading contents. A page with several versions repeats.
-    pub(in crate::store) fn pages_stored(
+    /// As [`PageStore::versions`], but only each version's page and LSN, which its key holds.
+    pub(in crate::store) fn version_ids(
         &self,
         number: u32,
         from: PageId,
-    ) -> impl Iterator<Item = Result<PageId, SegmentStoreError>> {
+    ) -> impl Iterator<Item = Result<(PageId, Lsn), SegmentStoreError>> {
         let from = version_key(number, from, Lsn(u64::MAX));
         let to = version_key(number, PageId(u64::MAX), Lsn(0));
         let rows = self.snapshot().range(&self.rows, from..=to);
-        rows.map(|row| Ok(PageId(number_at(&row.key()?, 5))))
+        rows.map(|row| Ok(version_id(&row.key()?)))
     }
 
     /// Records that a page version was superseded at `by`, and can be removed once nobody reads below that LSN.

@@ -75,9 +75,10 @@ impl StoredPageVersion {
             PageIndexValue::At(address) => address.plain_bytes,
             PageIndexValue::Damaged => 0,
         };
+        let (page, lsn) = version_id(&key);
         StoredPageVersion {
-            page: PageId(number_at(&key, 5)),
-            lsn: Lsn(!number_at(&key, 13)),
+            page,
+            lsn,
             len: len as u64,
             key,
             stored,
@@ -135,6 +136,11 @@ pub(super) fn version_key(number: u32, page: PageId, lsn: Lsn) -> PageVersionKey
     key[5..13].copy_from_slice(&page.0.to_be_bytes());
     key[13..].copy_from_slice(&(!lsn.0).to_be_bytes());
     key
+}
+
+/// The page and the LSN in a [`version_key`].
+pub(super) fn version_id(key: &[u8]) -> (PageId, Lsn) {
+    (PageId(number_at(key, 5)), Lsn(!number_at(key, 13)))
 }
 
 pub(super) fn superseded_key(number: u32, by: Lsn, page: PageId, version: Lsn) -> [u8; 29] {

@@ -83,10 +83,10 @@ fn a_copy_has_the_pages_and_each_goes_its_own_way() {
         let listed = fixture
             .store()
             .list_pages(&segment(1), PageId(0), Lsn(7), 3);
-        assert_eq!(
-            listed.unwrap(),
-            ([0, 1, 2].map(PageId).to_vec(), Some(PageId(9)))
-        );
+        let listed = listed.unwrap();
+        assert!(listed.pages().eq([0, 1, 2].map(PageId)));
+        assert_eq!(listed.next, Some(PageId(9)));
+        assert!(listed.changed_after(Lsn(4)).eq([0, 2].map(PageId)));
         match round {
             0 => {
                 fixture.coalesce(0, 5, 5);

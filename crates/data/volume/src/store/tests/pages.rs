@@ -165,9 +165,44 @@ fn a_discarded_page_stays_empty_when_coalescing_ends_half_way() {
 fn listed(fixture: &StoreFixture, from: u64, at: u64, pages_max: usize) -> (Vec<u64>, Option<u64>) {
     let store = fixture.store();
     let listed = store.list_pages(&segment(0), PageId(from), Lsn(at), pages_max);
-    let (pages, next) = listed.unwrap();
-    let pages = pages.into_iter().map(|page| page.0).collect();
-    (pages, next.map(|page| page.0))
+    let listed = listed.unwrap();
+    let pages = listed.pages().map(|page| page.0).collect();
+    (pages, listed.next.map(|page| page.0))
+}
+
+#[test]
+fn the_changed_pages_are_the_same_however_much_is_coalesced() {
+    let mut fixture = StoreFixture::new();
+    let pages = [7, 3, 7, 900, 5, 3, 7];
+    let records = (1..).zip(pages);
+    fixture.append(vec![create(0)]);
+    fixture.append(
+        records
+            .map(|(lsn, page)| record(0, lsn, page, image("any")))
+            .collect(),
+    );
+    for coalesced in 1..=7 {
+        fixture.coalesce(0, coalesced, 1);
+        fixture.reopen();
+        for at in 5..=7 {
+            let store = fixture.store();
+            let listed = store.list_pages(&segment(0), PageId(0), Lsn(at), 9);
+            let listed = listed.unwrap();
+            for since in 0..=at {
+                let mut wanted = pages[since as usize..at as usize].to_vec();
+                wanted.sort_unstable();
+                wanted.dedup();
+                let found: Vec<u64> = listed
+                    .changed_after(Lsn(since))
+                    .map(|page| page.0)
+                    .collect();
+                assert_eq!(
+                    found, wanted,
+                    "from {since} to {at}, coalesced to {coalesced}"
+                );
+            }
+        }
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 
 use quorate_archive::{Archive, ObjectName};
@@ -22,6 +23,7 @@ use crate::agent::volume_copy::page_rebuild::blocking;
 const VERSION: u32 = 1;
 /// The most incremental snapshots after a full one. Each adds a file, however little has changed.
 const INCREMENTS_MAX: u32 = 64;
+const FILES_COPIED_AT_ONCE: usize = 4;
 
 /// Metadata for incremental snapshots, stored beside a manifest. If it is missing, the next snapshot is a full one.
 #[derive(Serialize, Deserialize)]
@@ -89,6 +91,20 @@ fn is_worth_it(stored_pages: u64, live_pages: u64) -> bool {
     stored_pages <= live_pages + live_pages / 2
 }
 
+/// Copies an earlier snapshot's file to `object`. With `verifies`, it reads the file first.
+async fn copy_part(
+    archive: &Archive,
+    part: &ManifestPageFile,
+    object: ObjectName,
+    verifies: bool,
+) -> Result<ManifestPageFile, VolumeCopyError> {
+    if verifies {
+        archive.verify(&part.object).await?;
+    }
+    archive.copy(&part.object, &object).await?;
+    Ok(ManifestPageFile { object, ..*part })
+}
+
 impl AuroraAgentContext {
     /// Plans an incremental snapshot below `prefix` if that works, and otherwise a full one.
     pub(super) async fn plan_snapshot(
@@ -145,7 +161,7 @@ impl AuroraAgentContext {
             .await?;
         let listing: IncrementalSnapshotMetadata = serde_json::from_slice(&listing)
             .map_err(|error| VolumeCopyError::Manifest(error.to_string()))?;
-        let SnapshotManifest { lsn, mut parts, .. } =
+        let SnapshotManifest { lsn, parts, .. } =
             SnapshotManifest::decode(&archive.fetch_bytes(&last.manifest.parse()?).await?)?;
         if listing.version != VERSION
             || listing.chain != Some(chain)
@@ -160,18 +176,19 @@ impl AuroraAgentContext {
         if !is_worth_it(stored + source.pages(), source.listed().pages()) {
             return Ok(None);
         }
-        for (number, part) in parts.iter_mut().enumerate() {
-            let copy = format!("{prefix}/earlier-{number:08}.pages").parse()?;
-            if !archive.has_key_for(&part.object, &copy).await? {
+        let mut copies = Vec::new();
+        for (number, part) in parts.iter().enumerate() {
+            let object = format!("{prefix}/earlier-{number:08}.pages").parse()?;
+            if !archive.has_key_for(&part.object, &object).await? {
                 return Ok(None);
             }
             // A user may delete the cluster on the strength of this snapshot. A trial restore reads the automated ones.
-            if !new.automated {
-                archive.verify(&part.object).await?;
-            }
-            archive.copy(&part.object, &copy).await?;
-            part.object = copy;
+            copies.push(copy_part(archive, part, object, !new.automated));
         }
+        let parts = stream::iter(copies)
+            .buffered(FILES_COPIED_AT_ONCE)
+            .try_collect()
+            .await?;
         Ok(Some(IncrementalSnapshotPlan::new(
             parts,
             source,

@@ -105,9 +105,9 @@ impl SnapshotManifest {
         Ok(written.snapshot)
     }
 
-    /// The total size of the snapshot's page files in the archive, in bytes.
+    /// The size of the pages in the snapshot's files before compression, in bytes.
     pub(super) fn size_bytes(&self) -> u64 {
-        self.parts.iter().map(|part| part.info.size_bytes).sum()
+        self.parts.iter().map(|part| part.pages).sum::<u64>() * u64::from(self.page_bytes)
     }
 }
 
@@ -129,7 +129,7 @@ mod tests {
     #[test]
     fn version_1_is_read_and_written() {
         let manifest = SnapshotManifest::decode(VERSION_1.as_bytes()).unwrap();
-        assert_eq!((manifest.lsn, manifest.size_bytes()), (Lsn(12), 9));
+        assert_eq!((manifest.lsn, manifest.size_bytes()), (Lsn(12), 3 * 8192));
         assert_eq!(
             SnapshotManifest::decode(&manifest.encode()).unwrap(),
             manifest

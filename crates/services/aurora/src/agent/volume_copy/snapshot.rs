@@ -25,9 +25,12 @@ use crate::agent::volume_copy::catalog_retry::retry_without_quorum;
 use crate::agent::volume_copy::error::VolumeCopyError;
 use crate::agent::volume_copy::manifest::{ManifestPageFile, SnapshotManifest};
 use crate::agent::volume_copy::progress::VolumeCopyPurpose;
+use crate::volume_format::common_format;
 
 /// The size at which a page file is closed and the next one begins.
 const PART_BYTES: u64 = 64 << 20;
+/// The same before compression. Progress is recorded only between files.
+const PART_PLAIN_BYTES: u64 = 256 << 20;
 /// The most page files queued for upload.
 const PARTS_WAITING_MAX: usize = 1;
 
@@ -63,8 +66,10 @@ impl AuroraAgentContext {
         let total = plan.source.pages();
         let page_bytes = manifest.page_bytes;
         let place = self.config.transfers.clone();
-        let reader =
-            tokio::task::spawn_blocking(move || read_parts(plan.source, page_bytes, place, sender));
+        let format = common_format(self.base.catalog.view())?;
+        let reader = tokio::task::spawn_blocking(move || {
+            read_parts(plan.source, page_bytes, format, place, sender)
+        });
         while let Some(part) = parts.recv().await {
             let name = format!("{prefix}/{:08}.pages", manifest.parts.len());
             let object: ObjectName = name.parse()?;
@@ -167,6 +172,7 @@ impl AuroraAgentContext {
 fn read_parts(
     mut source: SnapshotPageReader,
     page_bytes: u32,
+    volume_format: u32,
     place: PathBuf,
     sender: mpsc::Sender<PageFileAwaitingUpload>,
 ) -> Result<(), VolumeCopyError> {
@@ -181,11 +187,15 @@ fn read_parts(
         for (page, bytes) in pages {
             let part = match &mut open {
                 Some(part) => part,
-                None => open.insert(SnapshotPageScratchFile::new(&place, page_bytes)?),
+                None => open.insert(SnapshotPageScratchFile::new(
+                    &place,
+                    page_bytes,
+                    volume_format,
+                )?),
             };
             part.put(page, &bytes)?;
         }
-        if let Some(part) = open.take_if(|part| part.is_full()) {
+        if let Some(part) = open.take_if(|part| part.is_full(page_bytes)) {
             send(part.finish(source.pages_read())?)?;
         }
     }
@@ -199,10 +209,16 @@ fn read_parts(
 struct SnapshotPageScratchFile(SnapshotPageFileWriter<BufWriter<ScratchFile>>);
 
 impl SnapshotPageScratchFile {
-    fn new(place: &Path, page_bytes: u32) -> Result<SnapshotPageScratchFile, VolumeCopyError> {
+    fn new(
+        place: &Path,
+        page_bytes: u32,
+        volume_format: u32,
+    ) -> Result<SnapshotPageScratchFile, VolumeCopyError> {
         let file = BufWriter::with_capacity(1 << 16, ScratchFile::new_in(place)?);
         Ok(SnapshotPageScratchFile(SnapshotPageFileWriter::new(
-            file, page_bytes,
+            file,
+            page_bytes,
+            volume_format,
         )?))
     }
 
@@ -210,8 +226,8 @@ impl SnapshotPageScratchFile {
         self.0.put(page, bytes)
     }
 
-    fn is_full(&self) -> bool {
-        self.0.bytes() >= PART_BYTES
+    fn is_full(&self, page_bytes: u32) -> bool {
+        self.0.bytes() >= PART_BYTES || self.0.pages() * u64::from(page_bytes) >= PART_PLAIN_BYTES
     }
 
     fn finish(self, pages_read: u64) -> Result<PageFileAwaitingUpload, VolumeCopyError> {
