@@ -26,7 +26,7 @@ CHECKS = $(UNDER_TEST) PYTHONPATH=tests scripts/in-memory $(CHECKS_PYTHON) -m ch
 
 .PHONY: help help-all up test check build quick lint integration share clean packed deb archive image wheel release try-release \
 	test-all costs unit released models previous install-test install build-tests smoke-python unit-smoke smoke always rotating \
-	applications installed roots prefixes debian-root machines containers kubernetes balancers promtool kernel \
+	applications installed roots prefixes debian-root machines containers kubernetes balancers promtool valgrind kernel \
 	clippy tidy tidy-rust tidy-scripts tidy-models
 
 TARGETS = awk -F ':.*\#\# ' '/^\#\#@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z%-]+:.*\#\# / { printf "  make %-19s %s\n", $$1, $$2 }'
@@ -192,6 +192,9 @@ kubernetes: #> A Kubernetes
 promtool: #> Prometheus's checker of rules
 	@scripts/install promtool
 
+valgrind: #> The counter of instructions
+	@scripts/install valgrind
+
 # QEMU is unpacked too: Debian's package conflicts with the QEMU tools of backports.
 kernel: install #> A kernel with cgroup v2's controllers, and a QEMU to boot it
 	@[ "$$(uname -m)" != x86_64 ] || scripts/engine-root $(TARGET)/kernel trixie linux-image-amd64,busybox-static,qemu-system-x86
@@ -215,7 +218,7 @@ tidy-scripts: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	$(VENV)/bin/ruff format --check --quiet
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py examples/testing packaging/python bench/backups bench/disasters.py bench/testing.py
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy tests/checks scripts/*.py crates/services/cloudformation/src/sam.py
-	MYPYPATH=tests $(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude harness bench/blue_green.py bench/global_database.py bench/endpoints.py bench/insights.py bench/proxy.py bench/serverless.py bench/security.py bench/instructions.py
+	MYPYPATH=tests $(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude harness --untyped-calls-exclude dynamodb bench/host_reads.py bench/blue_green.py bench/global_database.py bench/endpoints.py bench/insights.py bench/proxy.py bench/serverless.py bench/security.py bench/instructions.py
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude slow_disk bench/at_work
 	npm --prefix $(CONSOLE) run --silent check
 	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging bench/all tests/guest) scripts/timed
