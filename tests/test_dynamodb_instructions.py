@@ -17,7 +17,7 @@ pytestmark = [
 ]
 
 ITEMS = 20
-# Of the debug build, in the gateway and the nodes together: a quarter above what was counted.
+# Of the debug build, in the gateway and the nodes together: a quarter above the highest counts.
 # A new compiler or library may move them. Raise them only if bench/instructions.py shows no growth.
 INSTRUCTIONS_MAX = {"get": 1_350_000, "query": 5_500_000, "scan": 5_300_000, "batch": 9_400_000}
 
